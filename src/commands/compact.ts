@@ -1,9 +1,20 @@
+import { integer, string } from '@oclif/core/flags';
+import { NokvError } from '../base/errors.js';
+import { intersectRanges, isEmptyRange, prefixEnd, type UserRange } from '../base/key-range.js';
 import { unlessAborted } from '../base/time/aborted.js';
 import { BaseCommand } from '../cli/command/base-command.js';
-import { optionsFlag, workdirFlag } from '../cli/flags/common-flags.js';
+import { keyFormatFlag, optionsFlag, targetFlags } from '../cli/flags/common-flags.js';
 import { formatBytes, formatCount, formatCountOf, formatDuration } from '../base/text/units.js';
 import { toggle } from '../cli/flags/flag-builders.js';
-import { startProgress } from '../cli/io/progress.js';
+import { Progress, startProgress } from '../cli/io/progress.js';
+import { parseBound, parseKey } from '../cli/format/key-format.js';
+import {
+  type ClusterCompactSummary,
+  clusterSummaryOf,
+  failureOfStores,
+  storeLines,
+  totalLines,
+} from '../cli/reports/cluster-compaction.js';
 import { type Column, right, tableLines } from '../cli/format/table.js';
 import { foldOnTerminal } from '../cli/format/fold.js';
 import { watchedGarbageText } from '../cli/reports/segment-table.js';
@@ -15,6 +26,9 @@ import { openWorkdir } from '../api/open-workdir.js';
 
 /** The interval between progress updates. */
 const POLL_MS = 200;
+
+const WORKDIR_ONLY = ['options', 'rewrite'];
+const CLUSTER_ONLY = ['store', 'prefix', 'from', 'to'];
 
 const COLUMNS: readonly Column[] = ['', right('before'), right('after')];
 
@@ -39,30 +53,122 @@ interface CompactSummary {
 }
 
 export default class Compact extends BaseCommand<typeof Compact> {
-  static override summary = 'Compact a database fully, to reclaim space.';
+  static override summary = 'Compact a database or a running cluster, to reclaim space.';
   static override description =
     'The command flushes the memtables and compacts every level into the last one, which drops overwritten, deleted and expired ' +
     'rows. It removes value-log segments that are no longer referenced, and prints the sizes before and after. It is safe to ' +
     'interrupt, because each compaction is installed atomically.\n\n' +
     'Files without garbage are left alone. --rewrite replaces them too, for example to compress existing data after `nokv upgrade`. ' +
     'Values that are already compressed stay so. Pass the options of your program with --options, because they shape the new files.\n\n' +
-    'The command joins a database that several processes share. With --rewrite, it needs the workdir alone.';
+    'The command joins a database that several processes share. With --rewrite, it needs the workdir alone.\n\n' +
+    'With --cluster, the stores compact one at a time while they keep serving. Each also collects its value log and shortens its Raft ' +
+    'log. Old versions within the history window stay, and the command prints their size. It needs the role admin, skips stores of ' +
+    'earlier releases, and stops the work when it is interrupted. See docs/operations/disk-space.md.';
   static override examples = [
     '<%= config.bin %> compact --workdir ./data',
     '<%= config.bin %> compact --workdir ./data --rewrite',
     '<%= config.bin %> compact --workdir ./data --json --quiet',
+    '<%= config.bin %> compact --cluster 127.0.0.1:20170',
+    '<%= config.bin %> compact --cluster 127.0.0.1:20170 --store 2 --prefix photo:',
   ];
+  static readonly prefersWorkdir = true;
   static override flags = {
-    workdir: workdirFlag,
+    ...targetFlags,
     options: optionsFlag,
     rewrite: toggle({
       description: 'also rewrite the tables and value-log segments that have no garbage',
       env: 'NOKV_REWRITE',
     }),
+    store: integer({
+      description: 'with --cluster: id of the only store to compact (default: all)',
+      env: 'NOKV_COMPACT_STORE',
+      min: 1,
+    }),
+    prefix: string({
+      description: 'with --cluster: only keys with this prefix (default: all)',
+      env: 'NOKV_COMPACT_PREFIX',
+    }),
+    from: string({
+      description: 'with --cluster: start of the key range, inclusive (default: the first key)',
+      env: 'NOKV_COMPACT_FROM',
+    }),
+    to: string({
+      description: 'with --cluster: end of the key range, exclusive (default: no end)',
+      env: 'NOKV_COMPACT_TO',
+    }),
+    'key-format': keyFormatFlag({ env: 'NOKV_COMPACT_KEY_FORMAT' }),
   };
 
-  override async run(): Promise<CompactSummary> {
-    const { workdir, options, rewrite } = this.flags;
+  override async run(): Promise<CompactSummary | ClusterCompactSummary> {
+    const { workdir } = this.flags;
+    const [target, foreign] =
+      workdir === undefined ? ['cluster', WORKDIR_ONLY] : ['workdir', CLUSTER_ONLY];
+    const flag = foreign.find((name) => this.isGiven(name));
+    if (flag !== undefined) {
+      throw new NokvError('NOKV_INVALID', `Cannot use --${flag} with --${target}`, {
+        hint: `Leave out --${flag}`,
+      });
+    }
+    return workdir === undefined ? this.#runOnCluster() : this.#runOnWorkdir(workdir);
+  }
+
+  async #runOnCluster(): Promise<ClusterCompactSummary> {
+    const range = this.#range();
+    const { ClusterAdmin } = await import('../client/admin/cluster-admin.js');
+    let progress: Progress | undefined;
+    let phase = 'starting';
+    const outcomes = await ClusterAdmin.fromFlags(this.flags)
+      .compact({
+        storeId: this.flags.store,
+        range,
+        signal: this.signal,
+        onStore: ({ storeId }, index, count) => {
+          phase = 'starting';
+          progress = new Progress({
+            label: `Compacting store ${storeId} (${index + 1} of ${count})`,
+            format: (bytes) => `${formatBytes(bytes)} read`,
+            detail: () => phase,
+            isQuiet: this.flags.quiet,
+          });
+        },
+        onProgress: ({ state, readBytes }) => {
+          phase = state;
+          progress?.update(readBytes);
+        },
+        onOutcome: (outcome) => {
+          progress?.stop();
+          this.#printFolded(storeLines(outcome), 2);
+        },
+      })
+      .finally(() => progress?.stop());
+    const summary = clusterSummaryOf(outcomes);
+    this.#printFolded(totalLines(summary), 0);
+    const failure = failureOfStores(outcomes);
+    if (failure !== undefined) this.failWith(failure);
+    return summary;
+  }
+
+  /** @throws NokvError NOKV_INVALID for a malformed key, or a range without keys */
+  #range(): UserRange {
+    const { prefix, from, to, 'key-format': format } = this.flags;
+    const first = prefix === undefined ? undefined : parseBound(prefix, format);
+    const bounds = {
+      start: from === undefined ? undefined : parseKey(from, format),
+      end: to === undefined ? undefined : parseBound(to, format),
+    };
+    const range = intersectRanges(bounds, first && { start: first, end: prefixEnd(first) });
+    if (!isEmptyRange(range)) return range;
+    throw new NokvError('NOKV_INVALID', 'Cannot compact: the key range is empty', {
+      hint: '--from must sort before --to, and the range must overlap --prefix',
+    });
+  }
+
+  #printFolded(lines: readonly string[], indent: number): void {
+    for (const line of lines) for (const part of foldOnTerminal(line, indent)) this.log(part);
+  }
+
+  async #runOnWorkdir(workdir: string): Promise<CompactSummary> {
+    const { options, rewrite } = this.flags;
     const db = await openWorkdir(workdir, options, { createIfMissing: false, alone: rewrite });
     try {
       const startMs = performance.now();
@@ -111,7 +217,7 @@ export default class Compact extends BaseCommand<typeof Compact> {
     const segments = await db.collectValueLog({ dryRun: true });
     const watched = segments.filter(({ verdict }) => verdict === 'watched');
     const bytes = watched.reduce((sum, { garbageBytes }) => sum + garbageBytes, 0);
-    if (bytes > 0) for (const line of foldOnTerminal(watchedGarbageText(bytes), 0)) this.log(line);
+    if (bytes > 0) this.#printFolded([watchedGarbageText(bytes)], 0);
   }
 
   async #print({ before, after, dropped, ...work }: CompactSummary): Promise<void> {

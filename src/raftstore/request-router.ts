@@ -21,6 +21,7 @@ import { restoreRefusal } from './cluster/restore-gate.js';
 import { tableRefusal } from './ingest/evaluate-ingest.js';
 import type { Bootstrap } from './lifecycle/bootstrap.js';
 import type { RunHistory } from './lifecycle/run-history.js';
+import type { StoreCompaction } from './lifecycle/store-compaction.js';
 import type { Peer } from './peer.js';
 import { contentDigestPage } from './read/content-digest.js';
 import { digestPage } from './read/digest.js';
@@ -60,6 +61,7 @@ export interface RequestRouterHost {
   readonly installer: SnapshotInstaller;
   readonly repair: Repair;
   readonly recovery: Recovery;
+  readonly compaction: StoreCompaction;
   /** The reply of a store that has closed or failed. Undefined while the store runs. */
   stoppedReply(): Reply | undefined;
   /** A request has failed because the process had no descriptor for this file. */
@@ -75,7 +77,12 @@ const FROZEN = refused('NOKV_NOT_LEADER', `Cannot answer: the replica is ${FROZE
 
 type Outcome = Reply | Promise<Reply> | typeof ENQUEUE;
 /** `peer` is the local peer that the request addresses, if there is one. */
-type Handler<C> = (call: C, request: Request, peer: Peer | undefined) => Outcome;
+type Handler<C> = (
+  call: C,
+  request: Request,
+  peer: Peer | undefined,
+  isGone?: () => boolean,
+) => Outcome;
 type PeerHandler<C> = (call: C, request: Request, peer: Peer) => Outcome;
 type Handlers = { readonly [C in Call as C['kind']]: Handler<C> };
 
@@ -119,6 +126,8 @@ function newHandlers(host: RequestRouterHost, router: RequestRouter): Handlers {
     'realign-time': () => host.stoppedReply() ?? clockExchange.realign(() => admin.status()),
     ...followerHandlers(host),
     recover: (call) => host.recovery.handle(call),
+    compact: (call, _request, _peer, isGone = () => false) =>
+      host.stoppedReply() ?? host.compaction.handle(call, isGone),
     access: () => NO_USERS,
     // Requests that the store forwards to PD.
     timestamp: (call) => forwardAllocation(regions.timestamps, call),
@@ -287,7 +296,9 @@ export class RequestRouter {
     const handler = this.#handlers[request.call.kind] as Handler<Call>;
     let reply = await new Promise<Reply>((resolve) => {
       const outcome =
-        this.#gateRefusal(request, peer) ?? badTable ?? handler(request.call, request, peer);
+        this.#gateRefusal(request, peer) ??
+        badTable ??
+        handler(request.call, request, peer, isGone);
       if (outcome !== ENQUEUE) {
         resolve(outcome);
         return;
@@ -301,7 +312,9 @@ export class RequestRouter {
       });
       regions.schedule(peer as Peer);
     });
-    if (peer !== undefined) reply = this.#checkDiskError(peer, request.call, reply);
+    // A compaction concerns the whole store, and reports the corruption that it finds itself.
+    if (peer !== undefined && request.call.kind !== 'compact')
+      reply = this.#checkDiskError(peer, request.call, reply);
     // A restore may have begun while a read or a watcher waited.
     if (isRowResult(request.call, reply)) reply = this.#gateRefusal(request, peer) ?? reply;
     if (isLeaderStatus && reply.outcome === 'done') reply = admin.status();

@@ -32,6 +32,7 @@ import { LogSyncer } from './lifecycle/log-syncer.js';
 import { LogTruncator } from './lifecycle/log-truncation.js';
 import { OrphanedDataCleaner } from './lifecycle/orphaned-data.js';
 import type { RunHistory } from './lifecycle/run-history.js';
+import { StoreCompaction } from './lifecycle/store-compaction.js';
 import type { RaftTimes } from './peer.js';
 import { Recovery } from './recovery/recovery.js';
 import { decodeRegionMeta } from './region/metadata.js';
@@ -40,6 +41,7 @@ import { Regions } from './regions.js';
 import { LostLogDetector } from './repair/lost-log.js';
 import { Repair } from './repair/repair.js';
 import { RequestRouter } from './request-router.js';
+import type { Reply } from './responses.js';
 import { SnapshotInstaller } from './snapshot/install.js';
 import { SnapshotReceiver } from './snapshot/receive.js';
 import { SnapshotSender } from './snapshot/send.js';
@@ -97,6 +99,7 @@ export class StoreComponents {
   readonly admin: AdminCommands;
   readonly activity: FollowerActivity;
   readonly truncator: LogTruncator;
+  readonly compaction: StoreCompaction;
   readonly applier: Applier;
   readonly sender: SnapshotSender;
   readonly receiver: SnapshotReceiver;
@@ -177,7 +180,14 @@ export class StoreComponents {
     });
     this.repair = this.#newRepair();
     this.#recovery = this.#newRecovery();
+    this.compaction = this.#newCompaction();
     this.router = this.#newRouter(parts.runs);
+  }
+
+  #newCompaction(): StoreCompaction {
+    const { env, db, log, regions, truncator } = this;
+    const stoppedReply = (): Reply | undefined => this.#state.stoppedReply();
+    return new StoreCompaction({ env, db, log, regions, truncator, stoppedReply });
   }
 
   #newRegions(cluster: ClusterState): Regions {
@@ -424,6 +434,7 @@ export class StoreComponents {
       installer: this.installer,
       repair: this.repair,
       recovery: this.#recovery,
+      compaction: this.compaction,
       stoppedReply: () => this.#state.stoppedReply(),
       onUnopenedFile: (path) => {
         this.stall.onUnopenedFile(path);

@@ -3,6 +3,7 @@ import type { Env } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { ClusterAdmin } from '../client/admin/cluster-admin.js';
 import { ClusterStatus } from '../client/admin/cluster-status.js';
+import type { CompactOptions } from '../client/admin/compact.js';
 import type { MembershipWatch } from './check/membership-watch.js';
 import { type ClusterHealth, healthOf, type SimMember } from './check/redundancy.js';
 import { Violation } from './violation.js';
@@ -76,6 +77,10 @@ export class SimAdmin {
   /** Merges the region into a neighbour. */
   async merge(region: number): Promise<void> {
     await this.#admin.merge(region);
+  }
+
+  async compact(options: CompactOptions): Promise<void> {
+    await this.#admin.compact(options);
   }
 
   async health(): Promise<ClusterHealth | undefined> {

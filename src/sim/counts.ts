@@ -87,6 +87,8 @@ export class Counts {
   oldImages = 0;
   /** Stored bytes that were corrupted. */
   flippedBytes = 0;
+  /** Stores that `nokv compact --cluster` has compacted to the end. */
+  compactedStores = 0;
   /** The reads of all stores failed for a while. */
   readOutages = 0;
   /** Faults of PD or of the links to it. */

@@ -32,6 +32,7 @@ export const FAULT_KINDS = [
   'lasting', // The seed may end with a fault that never ends (check/service.ts), or with long outages (faults/outage-drills.ts).
   'image', // Stores come back from older images of their disks, or with empty disks. Not together with `members`.
   'corrupt', // Bytes flip in the tables and value-log segments of one store. Not with an operator or a lost disk.
+  'compact', // Operators run `nokv compact --cluster`, sometimes two at once, and interrupt it.
 ] as const;
 export type FaultKind = (typeof FAULT_KINDS)[number];
 /** The faults that are aimed at commits in flight. */
@@ -49,6 +50,7 @@ const CLIENT_KINDS = [
   'lasting',
   'image',
   'corrupt',
+  'compact',
 ] as const;
 /** The faults that strike at random times. The other kinds are aimed, or choose what a seed runs. */
 export type StrikeKind = Exclude<FaultKind, 'members' | 'migrate' | (typeof CLIENT_KINDS)[number]>;
@@ -72,6 +74,8 @@ export interface Plan extends ClusterPlan {
   readonly hasOldImages: boolean;
   /** True if the files of one store get corrupt (faults/corruption-storm.ts). */
   readonly hasCorruption: boolean;
+  /** True if operators compact the stores (faults/compaction-storm.ts). */
+  readonly hasCompactions: boolean;
   /** The timeout of a client's calls. */
   readonly timeoutMs: number;
   readonly knobs: Knobs;
@@ -170,6 +174,7 @@ export function drawPlan(random: Prng, allowed: readonly FaultKind[], stormMs: n
   return {
     ...plan,
     hasCorruption,
+    hasCompactions: has('compact', 30),
     knobs: isEager ? { ...plan.knobs, fewReplicas: 0 } : plan.knobs,
   };
 }

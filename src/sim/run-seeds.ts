@@ -119,6 +119,7 @@ export const COUNT_OF_KIND: Readonly<Record<FaultKind, keyof Counts>> = {
   lasting: 'lastingFaults',
   image: 'oldImages',
   corrupt: 'flippedBytes',
+  compact: 'compactedStores',
 };
 
 /** Returns the coverage gaps of a run. */

@@ -4,6 +4,9 @@ import { join } from 'node:path';
 import { suiteDirectory } from '../env/temp-directory.js';
 import { NokvProcess, untilFileEnds } from './nokv-process.js';
 import { freePorts } from '../ports.js';
+import { ROOT, RUN_JS } from './spawn.js';
+
+const SLOW_WORLD = join(ROOT, 'test/cli/fixtures/slow-world.cjs');
 
 export interface SmallCluster {
   readonly address: string;
@@ -19,8 +22,8 @@ interface Ready {
   readonly http?: string;
 }
 
-/** Call it from a test file, outside of tests. Resolves when the region has a leader. */
-export async function startSmallCluster(): Promise<SmallCluster> {
+/** Call it from a test file, outside of tests. Resolves when the region has a leader. The store reads `readRate` bytes per second. */
+export async function startSmallCluster(readRate?: number): Promise<SmallCluster> {
   const base = suiteDirectory();
   const options = untilFileEnds();
   const config = join(base, 'raft_config.json');
@@ -33,7 +36,18 @@ export async function startSmallCluster(): Promise<SmallCluster> {
   );
   const servers: NokvProcess[] = [];
   const start = async (...args: string[]): Promise<Ready> => {
-    const server = new NokvProcess([...args, '--config', config, '--json'], {}, options);
+    const isSlow = readRate !== undefined && args[0] === 'serve';
+    const slow = {
+      SLOW_WORLD_DATA: store.work_dir,
+      SLOW_WORLD_RATE: String(readRate),
+      SLOW_WORLD_PROBE: join(base, 'probe'),
+    };
+    const own = isSlow ? { ...options, program: ['--require', SLOW_WORLD, RUN_JS] } : options;
+    const server = new NokvProcess(
+      [...args, '--config', config, '--json'],
+      isSlow ? slow : {},
+      own,
+    );
     servers.push(server);
     return JSON.parse(await server.line('"ready"')) as Ready;
   };

@@ -151,6 +151,17 @@ export function samplesAt(ts: number, nowMs: number): Record<Call['kind'], reado
     })),
     record: [{ kind: 'record', merge: LEGACY_RECORD }],
     access: [{ kind: 'access', offer: value }],
+    compact: [
+      { kind: 'compact', step: 'poll', runId: 9 },
+      {
+        kind: 'compact',
+        step: 'start',
+        runId: 9,
+        start: range.start,
+        end: range.end,
+        replicated: [{ regionId: 1, index: 5 }],
+      },
+    ],
     view: [{ kind: 'view', name: 'cluster' }],
   };
 }

@@ -11,6 +11,7 @@ import { addressOf, isWildcard } from '../../rpc/address.js';
 import {
   VERSION_OF_CLOCKS,
   VERSION_OF_CLUSTER_RECORD,
+  VERSION_OF_COMPACTION,
   VERSION_OF_FOLLOWERS,
   VERSION_OF_RELAYED_VIEWS,
   VERSION_OF_USERS,
@@ -39,6 +40,7 @@ const MIN_PROTOCOL: Partial<Record<Call['kind'], number>> = {
   recover: VERSION_OF_CLUSTER_RECORD,
   access: VERSION_OF_USERS,
   'realign-time': VERSION_OF_CLOCKS,
+  compact: VERSION_OF_COMPACTION,
 };
 
 export interface AdminCredentials extends Credentials {
@@ -337,7 +339,7 @@ const holdsReplica = ({ storeId, regions }: NodeStatus): boolean =>
   !isPdStore(storeId) && regions.some(({ role }) => role !== 'waiting' && role !== 'removed');
 
 /** The error gets the default hint of its code if the node sent none. */
-function errorOf(failure: Failure | undefined): NokvError {
+export function errorOf(failure: Failure | undefined): NokvError {
   if (failure === undefined) {
     const message = 'The node sent a response of an unexpected kind';
     return new NokvError('NOKV_REFUSED', message, { retryable: false });

@@ -36,6 +36,7 @@ import {
   type VersionChange,
 } from './cluster-settings.js';
 import type { Statuses } from './cluster-status.js';
+import { type CompactOptions, compactStores, type StoreOutcome } from './compact.js';
 import { changePeers, type PeerChange, type PeerChangeResult } from './conf-change.js';
 import { type ClusterDigest, digestCluster, type DigestOptions } from './digest-regions.js';
 import { beginDrain, type DrainProgress, type DrainWait, waitUntilDrained } from './drain.js';
@@ -186,6 +187,11 @@ export class ClusterAdmin {
   /** Lets a migrated region discard old versions. Returns false if it kept none. */
   dropHistory(regionId: number): Promise<boolean> {
     return this.#run((session) => dropHistory(session, regionId));
+  }
+
+  /** Compacts the stores, one at a time. */
+  compact(options: CompactOptions = {}): Promise<StoreOutcome[]> {
+    return this.#run((session) => compactStores(session, options));
   }
 
   /** Computes a digest of every replica, and compares the replicas of each region. */

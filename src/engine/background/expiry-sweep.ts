@@ -147,7 +147,7 @@ export class ExpirySweep {
     for (const step of tables)
       await this.#tryStep(step, () => runner.pickExpired(expiredByMs, step.fileNumber));
     for (const step of segments)
-      await this.#tryStep(step, () => runner.pickEmptying(step.fileNumber));
+      await this.#tryStep(step, () => runner.pickEmptying(new Set([step.fileNumber])));
     // This takes the tables that have lacked room so far, and those that a manual compaction has written meanwhile.
     await this.#host.compactAll(() => runner.pickExpired(expiredByMs));
   }

@@ -17,8 +17,10 @@ import { rangesMeet } from '../encoded-ranges.js';
 import { type ChangesPlan, ChangesSince, rangeIn } from './changes-since.js';
 import { FORMAT_COMPRESSED_VALUES } from '../write/format-gate.js';
 import { identitySeed, tableSettings } from '../background/compaction-runner.js';
+import { ALL_KEYS } from '../compaction/job-spec.js';
 import type { Core } from '../core.js';
 import { type DiskUse, diskUse, hasRoomToSpare } from '../write/disk-room.js';
+import { storedBytes } from '../write/reserve.js';
 import type { EntryReader } from '../read/entry-reader.js';
 import type { ExportedPart, ExportJob, PartLimits } from '../external/export-history.js';
 import type { KeySpan } from '../external/plain-table.js';
@@ -36,6 +38,7 @@ import { hasNewerEntry } from '../read/newer-entries.js';
 import { openFor } from '../recovery/recovery.js';
 import { RangeSizes } from '../read/range-sizes.js';
 import { encodedRangeOf, LostRanges } from './lost-ranges.js';
+import { OnlineCompaction } from './online-compaction.js';
 import { SampleBackfill } from './sample-backfill.js';
 import { Salvager } from './salvager.js';
 import { SharedInput } from './shared-input.js';
@@ -156,7 +159,7 @@ export class ClusterDb {
       const run = (): Promise<unknown> => this.#core.env.executor.run(EXPORT_LANE, job);
       return (await this.#core.tree.runJob(run)) as ExportedPart;
     } catch (error) {
-      throw this.#reported(error);
+      throw this.reported(error);
     } finally {
       tree.release();
       this.#exports.delete(cancel);
@@ -184,7 +187,7 @@ export class ClusterDb {
     try {
       return await readRangeTable(this.#core, { state, seqMax }, rangeIn(family, start, end), plan);
     } catch (error) {
-      throw this.#reported(error);
+      throw this.reported(error);
     } finally {
       this.rangeTablesPending--;
     }
@@ -207,6 +210,18 @@ export class ClusterDb {
   /** Returns a scrub of this database's files. The caller must let its last job end before it closes the database. */
   newScrub(): FileScrub {
     return new FileScrub(this.db, this.#core, (fileNumber) => this.salvager.files.has(fileNumber));
+  }
+
+  /** Returns a manual compaction of the range in all families. The caller must cancel it before it closes the database. */
+  newCompaction({ start, end }: UserRange, spareBytes: () => number): OnlineCompaction {
+    const isAll = start === undefined && end === undefined;
+    return new OnlineCompaction(this.db, isAll ? [ALL_KEYS] : rangesOf(start, end), spareBytes);
+  }
+
+  /** The size of the tables, the value log and the WAL. The memtables stand for the WAL, which holds the same entries. */
+  get storedBytes(): number {
+    const { tree, valueLog } = this.#core;
+    return storedBytes(tree.current.version) + valueLog.openBytes + this.diskUse().unflushedBytes;
   }
 
   /** Cancels the running exports. Call it before closing the database. */
@@ -295,7 +310,7 @@ export class ClusterDb {
       );
       await this.db.trackSystemRows(system, replaced);
     } catch (error) {
-      throw this.#reported(error);
+      throw this.reported(error);
     }
     this.lost.remove(range, known);
     this.salvager.onReplaced(range);
@@ -353,12 +368,12 @@ export class ClusterDb {
       if (this.pieceBytes(key, version) === undefined) return undefined;
       return this.reader.get(FAMILY_PIECES, key, 1, version);
     } catch (error) {
-      throw this.#reported(error);
+      throw this.reported(error);
     }
   }
 
   /** Returns the error, after passing it to the salvager if it is corruption, a bad sector or a missing file. */
-  #reported(error: unknown): unknown {
+  reported(error: unknown): unknown {
     const corruption = error instanceof IoError ? unreadableFileOf(error) : error;
     if (corruption instanceof CorruptionError) this.salvager.report(corruption);
     return error;

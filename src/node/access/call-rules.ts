@@ -112,6 +112,7 @@ const RULES: { readonly [C in Call as C['kind']]: Rule<C> } = {
   forget: admin,
   'drop-history': admin,
   'realign-time': admin,
+  compact: admin,
   recover: admin,
   report: peer,
 };
@@ -139,6 +140,8 @@ export function isAdminAction(call: Call): boolean {
       return call.step !== 'look';
     case 'recover':
       return call.step !== 'survey';
+    case 'compact':
+      return call.step === 'start';
     case 'digest':
     case 'ids':
       return false;

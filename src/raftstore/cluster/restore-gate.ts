@@ -38,6 +38,7 @@ const IS_GATED: Readonly<Record<Call['kind'], boolean>> = {
   forget: false,
   'drop-history': false,
   'realign-time': false,
+  compact: false,
   record: false,
   access: false,
   recover: false,

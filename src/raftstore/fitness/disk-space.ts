@@ -109,6 +109,12 @@ export class DiskSpace {
     if (unflushedBytes > Math.max(spare, reserve / 4)) this.#flush();
   }
 
+  /** Measures the space that work which can wait may take now. It leaves a margin, so that such work does not make the store full. */
+  bytesForOptionalWork(): number {
+    const { freeBytes, unflushedBytes, reserveBytes } = this.#measure();
+    return freeBytes - unflushedBytes - (2 + 1 / 4) * reserveBytes;
+  }
+
   #measure(): DiskUse {
     const { db, log } = this.#host;
     const use = db.diskUse();

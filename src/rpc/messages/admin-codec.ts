@@ -17,6 +17,7 @@ import {
 import { type AdminCall, type AdminResult, type ChangePeerCall, NEAR_KEYS_MAX } from './admin.js';
 import { CLUSTER_RECORD } from './cluster-record.js';
 import { BOUNDS, RANGE, SNAPSHOT, STORE_ADDRESS, TRANSACTION } from './common-fields.js';
+import { COMPACTION_STATES, type CompactStep } from './compact.js';
 import {
   type RebuiltRegion,
   type RecoverResult,
@@ -28,6 +29,7 @@ import {
 import { STATUS_RESULT } from './status-codec.js';
 import {
   CALL_ACCESS,
+  CALL_COMPACT,
   CALL_CONTENT_DIGEST,
   CALL_DIGEST,
   CALL_DROP_HISTORY,
@@ -44,6 +46,7 @@ import {
   CALL_STATUS,
   CALL_STATUS_NEAR,
   RESULT_ACCESS,
+  RESULT_COMPACT,
   RESULT_DIGEST,
   RESULT_RECORD,
   RESULT_RECOVER,
@@ -125,6 +128,15 @@ const RECOVER_RESULT = struct<Omit<RecoverResult, 'kind'>>({
   evidence: list(struct({ commitTs: int, recorded: optional(int) })),
 });
 
+const COMPACT_STEP = union<CompactStep, 'step'>('step', {
+  start: variant(0, {
+    runId: int,
+    ...BOUNDS,
+    replicated: list(struct({ regionId: int, index: int })),
+  }),
+  poll: variant(1, { runId: int }),
+});
+
 export const ADMIN_CALLS: Variants<AdminCall, 'kind'> = {
   status: [
     variant(CALL_STATUS, {}, (call) => call.near === undefined),
@@ -152,6 +164,7 @@ export const ADMIN_CALLS: Variants<AdminCall, 'kind'> = {
   'content-digest': variant(CALL_CONTENT_DIGEST, { ...RANGE, timeMs: int }),
   'drop-history': variant(CALL_DROP_HISTORY, {}),
   'realign-time': variant(CALL_REALIGN_TIME, {}),
+  compact: { tag: CALL_COMPACT, body: COMPACT_STEP },
   recover: { tag: CALL_RECOVER, body: RECOVER_STEP },
   record: variant(CALL_RECORD, { merge: optional(CLUSTER_RECORD) }),
   access: variant(CALL_ACCESS, { offer: optionalBytes }),
@@ -162,6 +175,15 @@ export const ADMIN_RESULTS: Variants<AdminResult, 'kind'> = {
   digest: variant(RESULT_DIGEST, {
     totals: struct({ low: int, high: int, rows: int, bytes: int, maxVersion: int }),
     next: optionalBytes,
+  }),
+  compact: variant(RESULT_COMPACT, {
+    state: oneOf(COMPACTION_STATES),
+    beforeBytes: int,
+    readBytes: int,
+    afterBytes: int,
+    historyBytes: int,
+    historyMs: int,
+    lackingBytes: int,
   }),
   recover: { tag: RESULT_RECOVER, body: RECOVER_RESULT },
   record: variant(RESULT_RECORD, { record: CLUSTER_RECORD, versionMax: int, nokvVersion: text }),

@@ -5,6 +5,7 @@
 import type { RowRange } from '../../base/key-range.js';
 import type { AccessCall, AccessResult } from './access.js';
 import type { RecordCall, RecordResult } from './cluster-record.js';
+import type { CompactCall, CompactResult } from './compact.js';
 import type { ReadSnapshot } from './kv.js';
 import type { RecoverCall, RecoverResult } from './recover.js';
 import type { NodeStatus } from './status.js';
@@ -150,7 +151,14 @@ export type AdminCall =
   | DigestCall
   | ContentDigestCall
   | RealignTimeCall
+  | CompactCall
   | RecoverCall
   | RecordCall
   | AccessCall;
-export type AdminResult = StatusResult | DigestResult | RecoverResult | RecordResult | AccessResult;
+export type AdminResult =
+  | StatusResult
+  | DigestResult
+  | CompactResult
+  | RecoverResult
+  | RecordResult
+  | AccessResult;

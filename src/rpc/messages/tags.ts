@@ -48,6 +48,7 @@ export const CALL_ACCESS = 60;
 export const CALL_GET_VERSIONS = 66;
 /** Precedes the tag of a write that names its predecessors. */
 export const CALL_AFTER = 67;
+export const CALL_COMPACT = 70;
 
 export const RESULT_FAILURE = 0;
 export const RESULT_WRITE = 1;
@@ -75,3 +76,4 @@ export const RESULT_ACCESS = 28;
 export const RESULT_GET_VERSIONS = 34;
 /** A WriteResult with a value. */
 export const RESULT_WRITE_VALUE = 35;
+export const RESULT_COMPACT = 38;

@@ -10,6 +10,7 @@ import { startApi } from '../api/workloads.js';
 import { shortfallOf } from '../check/redundancy.js';
 import type { Store } from '../cluster.js';
 import { startCommitStorm } from '../faults/commit-storm.js';
+import { startCompactions } from '../faults/compaction-storm.js';
 import { startCorruption } from '../faults/corruption-storm.js';
 import { startDiskStorm } from '../faults/disk-storm.js';
 import { maybeRunLastingFault } from '../faults/lasting-faults.js';
@@ -87,6 +88,7 @@ async function runStorm(run: SimRun, users: Users): Promise<ApiRun | undefined> 
   const operator = startMembershipChanges(run, isOver);
   const reshaping = startReshaping(run, isOver, '', ['10.0.2.3', '10.0.2.4']);
   const diskStorm = startDiskStorm(run, isOver);
+  const compactions = startCompactions(run, isOver);
   if (plan.hasCorruption) startCorruption(run, isOver);
   await run.pass(plan.stormMs);
   hasEnded = true;
@@ -98,7 +100,7 @@ async function runStorm(run: SimRun, users: Users): Promise<ApiRun | undefined> 
   cluster.startAll();
   const haveEnded = (tasks: readonly Task[]) => (): boolean => tasks.every(({ isDone }) => isDone);
   await run.pass(READY_MS_MAX, haveEnded([...reshaping, ...commitStorm]));
-  await run.pass(READY_MS_MAX, haveEnded(diskStorm));
+  await run.pass(READY_MS_MAX, haveEnded([...diskStorm, ...compactions]));
   await run.until('the membership is not repaired', MEMBERSHIP_MS_MAX, haveEnded(operator));
   return api;
 }

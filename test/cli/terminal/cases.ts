@@ -275,6 +275,11 @@ export const ON_OTHER_PEER: Cases<LastingCase> = {
   stats: { args: '--expvar $PEER', shows: /Waiting for/ },
 };
 
+/** These commands wait for the work of a store, whose disk is slow. They also run with the store suspended before Ctrl-C. */
+export const ON_SLOW_STORE: Cases<LastingCase> = {
+  compact: { args: '', shows: /Compacting store 1 \(1 of 1\): .* read, tables, \d\.\d s/ },
+};
+
 const SLOWLY = '--rate-limit 64KiB';
 
 /** These commands are under way in $CLUSTER. They run twice, and the second time the cluster is suspended before Ctrl-C. */

@@ -264,6 +264,31 @@ describe.runIf(hasLinux('/proc') && hasProgram('script'))('on a terminal', async
     });
   });
 
+  const slowCluster = await startSmallCluster(LARGE_BYTES / 500);
+
+  describe('work of a slow store:', () => {
+    beforeAll(async () => {
+      const rows = readFileSync(join(base, 'rows.jsonl'), 'latin1').split('\n', 8000);
+      writeFileSync(join(base, 'slow.jsonl'), rows.join('\n'));
+      await runAll([`import slow.jsonl --cluster ${slowCluster.address}`], base);
+    });
+
+    for (const one of listOf(cases.ON_SLOW_STORE)) {
+      const onStore = { ...one, args: `${one.args} --cluster $SLOW_CLUSTER` };
+      const variables = { SLOW_CLUSTER: slowCluster.address };
+      for (const mode of MODES)
+        it(`${onStore.args}, ${mode}`, (context) => check(onStore, mode, variables, context));
+
+      it(`${onStore.args}, which hangs in the middle`, async (context) => {
+        const session = (await prepare(onStore, context)).start('foreground', variables);
+        await observe(session, onStore, 'foreground');
+        slowCluster.signal('SIGSTOP');
+        context.onTestFinished(() => slowCluster.signal('SIGCONT'));
+        await interrupt(session, onStore);
+      });
+    }
+  });
+
   describe.concurrent('a question:', () => {
     it.for([
       ['Ctrl-C', '\x03', 130],

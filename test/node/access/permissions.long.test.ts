@@ -63,7 +63,7 @@ const ALLOWED: Record<Call['kind'], readonly Identity[]> = {
   ...{ ingest: WRITERS, piece: WRITERS, assemble: WRITERS, view: MONITORS, report: PEERS },
   ...{ lead: ADMINS, members: ADMINS, split: ADMINS, merge: ADMINS, join: ADMINS, forget: ADMINS },
   ...{ 'drop-history': ADMINS, 'realign-time': ADMINS, recover: ADMINS, digest: ADMINS },
-  ...{ ids: ADMINS, stores: ADMINS, record: ADMINS, access: ADMINS },
+  ...{ ids: ADMINS, stores: ADMINS, record: ADMINS, access: ADMINS, compact: ADMINS },
 };
 
 const secret = sharedSecretOf(SECRET);
