@@ -72,10 +72,12 @@ await withCluster(options, async (cluster) => {
   const db = await connect(cluster.addresses);
   try {
     await nokv(cluster, 'cluster', 'history', '1m');
+    const loader = await connect(cluster.addresses, { timeoutMs: 60_000 });
     const put = (row) => ({ type: 'put', key: keyOf(row), value: randomBytes(valueBytes) });
-    await writeAll(db, 2 * half, put);
-    if (flags.deletes === 'range') await db.clear({ gte: keyOf(0), lt: keyOf(half) });
-    else await writeAll(db, half, (i) => ({ type: 'del', key: keyOf(deletedRow(i)) }));
+    await writeAll(loader, 2 * half, put);
+    if (flags.deletes === 'range') await loader.clear({ gte: keyOf(0), lt: keyOf(half) });
+    else await writeAll(loader, half, (i) => ({ type: 'del', key: keyOf(deletedRow(i)) }));
+    await loader.close();
     const deleted = cluster.workdirs.map(sizeOf);
     await untilSafePointPasses(cluster, Date.now());
     await measure(cluster, db, deleted);
@@ -92,10 +94,7 @@ async function writeAll(db, count, operationOf) {
       const first = next;
       next += step;
       const length = Math.min(step, count - first);
-      await db.batch(
-        Array.from({ length }, (_, i) => operationOf(first + i)),
-        { timeoutMs: 60_000 },
-      );
+      await db.batch(Array.from({ length }, (_, i) => operationOf(first + i)));
     }
   };
   await Promise.all(Array.from({ length: WRITERS }, write));

@@ -12,8 +12,6 @@ import { withoutRemovedStores } from './stores.js';
 
 /** A store that has answered before gets this long to return, which is enough for most restarts. */
 const RETURN_MS = 30_000;
-/** The wait for another run to end. It exceeds the lease, so that the run of a dead command does not refuse the next one. */
-const BUSY_MS = 8000;
 const RETRY_MS = 250;
 /** The limit on the starts of one store's run. The compaction itself could be what makes the store restart. */
 const STARTS_MAX = 5;
@@ -70,14 +68,14 @@ class ClusterCompaction {
     const statuses = await withoutRemovedStores(session, (await session.clusterStatus()).nodes);
     const stores = selectStores(statuses, storeId);
     const isUp = ({ address }: StoreAddress): boolean => statuses.get(address) !== undefined;
-    await this.#awaitOtherRuns(stores.filter(isUp));
+    await this.#refuseOtherRuns(stores.filter(isUp));
     const outcomes: StoreOutcome[] = [];
     for (const [index, store] of stores.entries()) {
       signal?.throwIfAborted();
       onStore?.(store, index, stores.length);
       const startMs = session.env.clock.monotonicMs();
       const ending = await this.#compact(store, isUp(store) ? RETURN_MS : 0).then(
-        endingOfResult,
+        (result) => endingOfResult(store, result),
         endingOfError,
       );
       signal?.throwIfAborted();
@@ -89,42 +87,39 @@ class ClusterCompaction {
     return outcomes;
   }
 
-  /** Two commands would compact two stores at once, and so slow down a majority. A command that is between two stores goes unnoticed. */
-  async #awaitOtherRuns(stores: readonly StoreAddress[]): Promise<void> {
-    const findBusy = async (): Promise<StoreAddress | undefined> => {
-      const polls = stores.map((store) =>
-        this.#send(store, { step: 'poll', runId: this.#runId }, 0).catch((error: unknown) => {
-          if (error instanceof NokvError && !hasCode(error, 'NOKV_DENIED')) return undefined;
-          throw error;
-        }),
-      );
-      return stores[(await Promise.all(polls)).findIndex((result) => result?.state === 'busy')];
-    };
-    const poller = this.#session.poll(BUSY_MS, RETRY_MS, this.#options.signal);
-    const busy = await poller.until(findBusy, (store) => store === undefined);
+  /** Two commands would compact two stores at once, and so slow down a majority. A command that is between two stores is not seen. */
+  async #refuseOtherRuns(stores: readonly StoreAddress[]): Promise<void> {
+    const polls = stores.map((store) =>
+      this.#send(store, { step: 'poll', runId: this.#runId }, 0).catch((error: unknown) => {
+        if (error instanceof NokvError && !hasCode(error, 'NOKV_DENIED')) return undefined;
+        throw error;
+      }),
+    );
+    const busy = stores[(await Promise.all(polls)).findIndex((result) => result?.state === 'busy')];
     if (busy !== undefined) throw busyError(busy.storeId);
   }
 
-  /** Resolves with the last result of the run. The sizes span all its starts. */
+  /** Resolves with the last result of the run. The sizes span all its starts. Its state is `done` or `busy`. */
   async #compact(store: StoreAddress, returnMs: number): Promise<CompactResult> {
-    const { range = { start: undefined, end: undefined }, signal, onProgress } = this.#options;
+    const { range = { start: undefined, end: undefined }, onProgress } = this.#options;
     const runId = this.#runId;
     // This finds a store that is down or too old before the statuses are fetched.
     await this.#send(store, { step: 'poll', runId }, returnMs);
     let beforeBytes: number | undefined;
     for (let starts = 0; starts < STARTS_MAX; starts++) {
       const replicated = await this.#replicatedIndexes(store.storeId);
-      let result = await this.#session.poll(BUSY_MS, RETRY_MS, signal).until(
-        () => this.#send(store, { step: 'start', runId, ...range, replicated }, RETURN_MS),
-        ({ state }) => state !== 'busy',
+      let result = await this.#send(
+        store,
+        { step: 'start', runId, ...range, replicated },
+        RETURN_MS,
       );
-      if (result.state === 'busy') throw busyError(store.storeId);
       while (result.state !== 'absent' && result.state !== 'busy') {
         beforeBytes ??= result.beforeBytes;
         if (result.state === 'done') return { ...result, beforeBytes };
         onProgress?.(result);
         result = await this.#send(store, { step: 'poll', runId }, RETURN_MS);
       }
+      if (result.state === 'busy') return result;
     }
     throw new NokvError('NOKV_IO', `Cannot compact: the work was interrupted ${STARTS_MAX} times`, {
       hint: 'Check the log of the store and the network, and run the command again',
@@ -168,7 +163,9 @@ class ClusterCompaction {
 
 type Ending = Pick<StoreOutcome, 'state' | 'result' | 'error'>;
 
-function endingOfResult(result: CompactResult): Ending {
+/** @throws NokvError NOKV_BUSY, which ends the command, because the next store would be compacted beside this one */
+function endingOfResult({ storeId }: StoreAddress, result: CompactResult): Ending {
+  if (result.state === 'busy') throw busyError(storeId);
   if (result.lackingBytes === 0) return { state: 'compacted', result };
   const message = `Cannot compact all files: that needs ${formatBytes(result.lackingBytes)} more free disk space beside the reserve`;
   const hint = 'Free or add disk space, and run the command again';

@@ -39,6 +39,8 @@ class Loaded extends SimulatedCluster {
     world.world.simulation = new SeedHooks({ historyMs: HISTORY_MS }, new Prng(1));
     world.world.isEncrypted ||= isEncrypted;
     await world.start();
+    // A region refuses a snapshot from before its store has reached PD.
+    await world.pass(5000);
     world.db = await world.connect({}, world.addresses);
     world.rows = 100 * Math.floor(DATA_BYTES / valueBytes / 100);
     await world.write(() => true, Buffer.alloc(valueBytes, 'v'));
@@ -66,6 +68,14 @@ class Loaded extends SimulatedCluster {
     await this.pass(2 * HISTORY_MS);
   }
 
+  /** Leaves the garbage in many tables, each of which takes a compaction of its own. Resets the counts of compactions. */
+  async deleteHalfInLastLevel(): Promise<void> {
+    await this.write((row) => row % 2 === 0);
+    await this.compact();
+    await this.pass(2 * HISTORY_MS);
+    for (const { db } of this.nodes.values()) db.db.parts.background().counters.compactions = 0;
+  }
+
   compact(options?: CompactOptions): Promise<StoreOutcome[]> {
     return this.settled(this.admin().compact(options), 300_000);
   }
@@ -78,8 +88,8 @@ class Loaded extends SimulatedCluster {
     return this.nodes.get(storeId)!.db.db.parts.background().counters.compactions;
   }
 
-  async countRows(): Promise<number> {
-    return (await this.settled(this.db.scan({ prefix: 'k/' }).toArray())).length;
+  countRows(): Promise<number> {
+    return this.settled(this.db.count({ prefix: 'k/' }));
   }
 
   /** Makes each compaction take a second longer. */
@@ -137,16 +147,16 @@ describe('after half of the rows are deleted', () => {
     'keeps and measures what a snapshot holds: values of %i bytes',
     async (bytes) => {
       const world = await Loaded.start(bytes);
-      const snapshot = await world.settled(Promise.resolve(world.db.snapshot()));
-      await world.settled(snapshot.get(keyOf(0)));
+      const snapshot = await world.settled(world.db.snapshot());
       await world.deleteHalf();
       for (const { result } of await world.compact()) {
-        expect(result!.historyBytes / ((world.rows / 2) * bytes)).toBeCloseTo(1, 1);
+        // The keys and the tombstones count too.
+        expect(result!.historyBytes / ((world.rows / 2) * bytes)).toBeCloseTo(1.04, 1);
         expect(result!.historyMs === 0 || result!.historyMs > 2 * HISTORY_MS).toBe(true);
       }
-      expect(await world.settled(snapshot.get(keyOf(0)))).toHaveLength(bytes);
+      expect(await world.settled(world.db.get(keyOf(0), { snapshot }))).toHaveLength(bytes);
 
-      await world.settled(Promise.resolve(snapshot.close()));
+      snapshot.close();
       await world.pass(90_000);
       expect((await world.compact()).map(({ result }) => result!.historyBytes)).toEqual([0, 0, 0]);
       expect(world.used(1)).toBeLessThan(1.1 * (world.rows / 2) * bytes);
@@ -155,13 +165,10 @@ describe('after half of the rows are deleted', () => {
 
   it('works only on the given store and range', async () => {
     const world = await Loaded.start();
-    await world.write((row) => row % 2 === 0);
-    await world.compact();
-    await world.pass(2 * HISTORY_MS);
-    const others = world.compactions(1);
+    await world.deleteHalfInLastLevel();
     const range = { start: Buffer.from(keyOf(0)), end: Buffer.from(keyOf(world.rows / 4)) };
     const [outcome, ...rest] = await world.compact({ storeId: 2, range });
-    expect([outcome!.storeId, rest, world.compactions(1)]).toEqual([2, [], others]);
+    expect([outcome!.storeId, rest, world.compactions(1)]).toEqual([2, [], 0]);
     const share = (outcome!.result!.beforeBytes - outcome!.result!.afterBytes) / (DATA_BYTES / 2);
     expect(share).toBeGreaterThan(0.2);
     expect(share).toBeLessThan(0.45);
@@ -170,7 +177,7 @@ describe('after half of the rows are deleted', () => {
 
   it('ends beside writes, a split and an advancing safe point, and no call fails', async () => {
     const world = await Loaded.start();
-    await world.deleteHalf();
+    await world.deleteHalfInLastLevel();
     world.slowDown();
     const state = { isOver: false };
     const writing = (async () => {
@@ -221,7 +228,7 @@ describe('the work of a store', () => {
   /** Starts the command on a machine of its own, and returns when store 1 is in the middle of its tables. */
   async function underWay(signal?: AbortSignal) {
     const world = await Loaded.start();
-    await world.deleteHalf();
+    await world.deleteHalfInLastLevel();
     world.slowDown();
     const machine = world.machineAt('10.0.3.1');
     const admin = new ClusterAdmin(world.addresses, { env: machine.start().env });
@@ -264,7 +271,7 @@ describe('the work of a store', () => {
     }
     const outcomes = await world.settled(command);
     expect(statesOf(outcomes)).toEqual(ALL_COMPACTED);
-    expect(outcomes[0]!.result!.beforeBytes).toBeGreaterThan(1.9 * DATA_BYTES);
+    expect(outcomes[0]!.result!.beforeBytes).toBeGreaterThan(0.95 * DATA_BYTES);
     expect(await world.countRows()).toBe(world.rows / 2);
   });
 
