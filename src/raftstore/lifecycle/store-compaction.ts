@@ -135,7 +135,8 @@ export class StoreCompaction {
     env.log.write('info', 'manual compaction started', { bytes: run.beforeBytes });
     truncator.beginReclaim(new Map(call.replicated.map((one) => [one.regionId, one.index])));
     this.#work(run).catch((error: unknown) => {
-      if (!(error instanceof NokvError)) throw error;
+      // A RangeError means that a flush could not allocate the next memtable.
+      if (!(error instanceof NokvError || error instanceof RangeError)) throw error;
       if (run === this.#run) this.#fail(run, db.reported(error));
     });
   }
