@@ -15,8 +15,9 @@ import type { CompactionPlan, CompactionRunner } from '../background/compaction-
 import { diskBytes } from '../compaction/garbage.js';
 import type { GarbageSizes } from '../compaction/garbage-job.js';
 import { LAST_LEVEL, tablesOf } from '../compaction/score.js';
-import type { Db } from '../db.js';
 import { rangesMeet } from '../encoded-ranges.js';
+import type { Options } from '../options.js';
+import type { DbParts } from '../parts.js';
 import { sumOfBytes, type TableMeta } from '../table-meta.js';
 import type { SegmentReport } from '../vlog/gc-picker.js';
 
@@ -24,6 +25,13 @@ import type { SegmentReport } from '../vlog/gc-picker.js';
 const GARBAGE_RATIO = 0.02;
 /** Covers the error in the estimate of a job's tables. */
 const SIZE_MARGIN = 1.1;
+
+/** The part of a database that the compaction uses. */
+interface Db {
+  readonly parts: DbParts;
+  readonly options: Options;
+  flush(): Promise<void>;
+}
 
 export class OnlineCompaction {
   phase: 'tables' | 'value log' = 'tables';
