@@ -5,7 +5,7 @@ import { shellWord } from '../base/text/shell-word.js';
 import { Bundle } from '../cli/doctor/bundle.js';
 import { toggle } from '../cli/flags/flag-builders.js';
 import { diagnoseCluster } from '../diagnose/checks/cluster-checks.js';
-import { diagnosisLines } from '../cli/doctor/diagnosis-text.js';
+import { backupLines, diagnosisLines } from '../cli/doctor/diagnosis-text.js';
 import { type Diagnosis, errorOf } from '../diagnose/checks/diagnosis.js';
 import { diagnoseProcess } from '../diagnose/checks/process-checks.js';
 import { alarmTexts } from '../rpc/messages/alarm-text.js';
@@ -24,7 +24,7 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
     'Each finding comes with evidence and advice. The command writes no row and takes no lock, so a workdir may be in use. It ' +
     'probes each region of a cluster with a read and a write that touch no row. It ' +
     'exits with status 0 if there are only notes, 4 for warnings and errors, 6 for corruption, and 10 for a newer format. ' +
-    'docs/operations/doctor.md lists the findings.';
+    'It also shows the age of the last full backup and the lag of the change log. docs/operations/doctor.md lists the findings.';
   static override examples = [
     '<%= config.bin %> doctor --workdir ./data',
     '<%= config.bin %> doctor --expvar 127.0.0.1:6060',
@@ -53,7 +53,11 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
       bundle === undefined ? this.#diagnose() : this.#diagnoseInto(bundle),
     );
     const mayColor = !this.flags['no-color'] && !process.env['NO_COLOR'];
-    const lines = this.jsonEnabled() ? [] : diagnosisLines(diagnosis, mayColor);
+    const backups = this.jsonEnabled() ? [] : backupLines(diagnosis, mayColor && this.isTerminal);
+    // Scripts read the piped output, which therefore stays as it was released.
+    if (!this.isTerminal) for (const line of backups) this.note(line);
+    const shown = this.isTerminal ? backups : [];
+    const lines = this.jsonEnabled() ? [] : diagnosisLines(diagnosis, mayColor, shown);
     for (const line of lines) await this.output.exactLine(line);
     await this.output.flush();
     const error = errorOf(diagnosis);
@@ -106,15 +110,13 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
 
   async #diagnoseCluster(bundle?: Bundle): Promise<Diagnosis> {
     const { ClusterSurveyor } = await import('../diagnose/cluster-surveyor.js');
-    const { exposedFilesOf } = await import('../diagnose/node-summaries.js');
     const surveyor = new ClusterSurveyor(this.flags);
-    const survey = await surveyor.examine();
+    const survey = await surveyor.examineFully();
     if (bundle !== undefined) {
       const { clusterParts } = await import('../diagnose/bundle-parts.js');
       bundle.parts = await clusterParts(surveyor.admin, survey, bundle.onMissing);
     }
-    const exposedFiles = await exposedFilesOf(surveyor.admin, survey);
-    return diagnoseCluster({ ...survey, exposedFiles }, this.flags);
+    return diagnoseCluster(survey, this.flags);
   }
 
   async #diagnoseWorkdir(workdir: string, bundle?: Bundle): Promise<Diagnosis> {

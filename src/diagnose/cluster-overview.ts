@@ -1,5 +1,5 @@
 /**
- * The parts of the cluster page that PD's leader does not know: the versions, latencies and certificates of all nodes, the last backup,
+ * The parts of the cluster page that PD's leader does not know: the versions, latencies and certificates of all nodes, the backups,
  * and the doctor's findings. The member that serves the page collects them, only while the page is open, and all viewers share the result.
  */
 import type { Clock } from '../base/env.js';
@@ -9,12 +9,12 @@ import type { ClusterSurvey } from './survey.js';
 import { ClusterAdmin } from '../client/admin/cluster-admin.js';
 import type { OverviewHost } from '../node/pd/serve-pd.js';
 import type { FindingView, LatencyView, NodeRow, NodesView } from '../pd/dashboard/view-types.js';
-import { type Call, labelOf } from '../rpc/messages/calls.js';
+import { type Call, labelOf, READ_CALLS, WRITE_CALLS } from '../rpc/messages/calls.js';
 import type { StoreAddress } from '../rpc/messages/status.js';
 import type { NodeSummary } from '../rpc/node-views.js';
 import { isPdStore, pdMemberOf } from '../rpc/pd-region.js';
 import { ClusterSurveyor } from './cluster-surveyor.js';
-import { fetchSummary, isOfOlderRelease } from './node-summaries.js';
+import { backupsIn, fetchSummary, isOfOlderRelease } from './node-summaries.js';
 
 const NODES_FRESH_MS = 4_000;
 const FINDINGS_FRESH_MS = 15_000;
@@ -23,8 +23,8 @@ const WINDOW_MS = 60_000;
 /** A survey decodes the status of every replica on the thread that also serves timestamps, so a larger cluster is not surveyed. */
 const SURVEYED_REGIONS_MAX = 2_000;
 
-const READS: readonly Call['kind'][] = ['get', 'scan'];
-const WRITES = (['write', 'prewrite', 'resolve', 'execute'] as const).map(labelOf);
+const READS = READ_CALLS.map(labelOf);
+const WRITES = WRITE_CALLS.map(labelOf);
 const TIMESTAMPS: readonly Call['kind'][] = ['timestamp'];
 
 interface Sample {
@@ -89,10 +89,13 @@ class NodeSampler {
       if (error === undefined) return rowOf(node, view, base?.summaries.get(node.storeId));
       return { ...placeOf(node), problem: isOfOlderRelease(error) ? 'older release' : 'no answer' };
     });
+    const views = answers.flatMap(({ view }) => view ?? []);
+    const { nowMs, lastFullMs = 0, logLagMs } = backupsIn(views, clock.nowMs());
     return {
-      nowMs: clock.nowMs(),
+      nowMs,
       windowMs: base === undefined ? 0 : ms - base.ms,
-      lastBackupMs: Math.max(0, ...answers.map(({ view }) => view?.lastBackupMs ?? 0)),
+      lastBackupMs: lastFullMs,
+      logLagMs,
       members: rows.filter(({ isMember }) => isMember),
       stores: rows.filter(({ isMember }) => !isMember),
     };

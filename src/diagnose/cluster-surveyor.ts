@@ -18,6 +18,7 @@ import { laterRestore, NO_RESTORE, restoreText } from '../rpc/messages/restore-s
 import type { NodeStatus } from '../rpc/messages/status.js';
 import { PD_REGION } from '../rpc/pd-region.js';
 import { awaitHealth, NO_ANSWER } from './cluster-health.js';
+import { withSummaries } from './node-summaries.js';
 import { withVotes } from './pd-votes.js';
 import { probeCluster } from './probe-cluster.js';
 import { clusterSurvey, type ControlPlaneAnswer } from './cluster-survey.js';
@@ -130,6 +131,12 @@ export class ClusterSurveyor {
     );
     const restore = records.map((record) => record.restore).reduce(laterRestore, NO_RESTORE);
     return { ...survey, restore: restore.value === 0 ? undefined : restoreText(restore) };
+  }
+
+  /** Runs `examine`, and adds the nodes' exposed files and the state of the backups, which the doctor reports too. @throws as `survey` */
+  async examineFully(): Promise<ClusterSurvey> {
+    const survey = await this.examine();
+    return withSummaries(this.admin, survey, this.#env.clock);
   }
 
   async #collect(): Promise<Collected> {

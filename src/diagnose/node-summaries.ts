@@ -1,6 +1,7 @@
 /** Fetches the summaries that stores and PD members answer themselves (rpc/node-views.ts). */
+import type { Clock } from '../base/env.js';
 import { NokvError, type NokvErrorCode } from '../base/errors.js';
-import type { ClusterSurvey } from './survey.js';
+import type { BackupSurvey, ClusterSurvey } from './survey.js';
 import type { ClusterAdmin } from '../client/admin/cluster-admin.js';
 import { nodeNameOf } from '../rpc/messages/alarm-text.js';
 import type { StoreAddress } from '../rpc/messages/status.js';
@@ -44,18 +45,33 @@ export function nodesOf(survey: ClusterSurvey): (StoreAddress & { readonly isUp:
   ];
 }
 
-/** Returns one line for each private file of a node that all users of its machine may read. */
-export async function exposedFilesOf(
+/** Completes a survey with what only the nodes' summaries have: their exposed files, and the state of the backups. */
+export async function withSummaries(
   admin: ClusterAdmin,
   survey: ClusterSurvey,
-): Promise<string[]> {
-  const lines = nodesOf(survey)
-    .filter(({ isUp }) => isUp)
-    .map(async ({ storeId, address }) => {
-      const { view } = await fetchSummary(admin, address);
-      return (view?.exposedFiles ?? []).map((path) => `${nodeNameOf(storeId)}: ${path}`);
-    });
-  return (await Promise.all(lines)).flat();
+  clock: Pick<Clock, 'nowMs'>,
+): Promise<ClusterSurvey> {
+  const answers = await Promise.all(
+    nodesOf(survey)
+      .filter(({ isUp }) => isUp)
+      .map(async ({ storeId, address }) => ({ storeId, ...(await fetchSummary(admin, address)) })),
+  );
+  const exposedFiles = answers.flatMap(({ storeId, view }) =>
+    (view?.exposedFiles ?? []).map((path) => `${nodeNameOf(storeId)}: ${path}`),
+  );
+  const summaries = answers.flatMap(({ view }) => view ?? []);
+  return { ...survey, exposedFiles, backups: backupsIn(summaries, clock.nowMs()) };
+}
+
+/** A node may have missed the last backup or the last reports of a follower, so the newest answer counts. */
+export function backupsIn(summaries: readonly NodeSummary[], nowMs: number): BackupSurvey {
+  const lags = summaries.flatMap(({ logLagMs }) => logLagMs ?? []);
+  return {
+    nowMs,
+    lastFullMs: Math.max(0, ...summaries.map(({ lastBackupMs }) => lastBackupMs)) || undefined,
+    logLagMs: lags.length === 0 ? undefined : Math.min(...lags),
+    isUnanswered: summaries.length === 0,
+  };
 }
 
 /** Returns the address of the cluster page of the first PD member that serves one. A member of an older release does not report it. */

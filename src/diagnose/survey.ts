@@ -10,6 +10,17 @@ export interface DiskSurvey {
   readonly reserveBytes: number;
 }
 
+export interface BackupSurvey {
+  /** The wall time of the survey. */
+  readonly nowMs: number;
+  /** The wall time of the state in the last full backup, if one is recorded. */
+  readonly lastFullMs: number | undefined;
+  /** The age of the newest state that the change log can restore, if one is recorded. */
+  readonly logLagMs: number | undefined;
+  /** True if no node of a cluster has answered the question. */
+  readonly isUnanswered?: boolean;
+}
+
 export interface WorkdirSurvey extends DiskSurvey {
   readonly path: string;
   /** An unused path next to the workdir. */
@@ -45,6 +56,8 @@ export interface WorkdirSurvey extends DiskSurvey {
   /** The bytes that `nokv compact` and `nokv vlog gc` would reclaim. 0 if the tables were not read. */
   readonly compactBytes: number;
   readonly collectBytes: number;
+  /** Absent for the workdir of a node, whose backups are those of its cluster, and if the manifest cannot be read. */
+  readonly backups?: BackupSurvey | undefined;
 }
 
 /** Rows per second, as counted by the region leaders. */
@@ -117,6 +130,8 @@ export interface ClusterSurvey {
   readonly restore?: string | undefined;
   /** The private files of nodes that all users of their machines may read. Absent if the survey did not ask. */
   readonly exposedFiles?: readonly string[] | undefined;
+  /** Absent if the survey did not ask. */
+  readonly backups?: BackupSurvey | undefined;
   /** Descriptions of what the survey could not check. */
   readonly unchecked: readonly string[];
   /** Returns the output of `nokv regions explain`. Each call examines all regions. */

@@ -108,8 +108,15 @@ export interface SiteHeaders {
 
 /** A handler that is offered every request before the built-in routes. */
 export interface Site {
-  /** Resolves to undefined if the site has no such page. A rejection is handled like one from `pages`. */
-  answer(path: string, headers: SiteHeaders): Promise<SiteAnswer | undefined>;
+  /**
+   * Resolves to undefined if the site has no such page. A rejection is handled like one from `pages`. `mayReadKeys` is false if the
+   * gate has found that the caller may not read all keys.
+   */
+  answer(
+    path: string,
+    headers: SiteHeaders,
+    mayReadKeys?: boolean,
+  ): Promise<SiteAnswer | undefined>;
 }
 
 export interface SiteAnswer {
@@ -274,9 +281,10 @@ class Endpoint {
         return;
       }
       const caller = gateRequestOf(url, request);
+      const { gate, site } = this.#source;
       const answer =
-        (await this.#source.gate?.refusalOf(caller)) ??
-        (await this.#source.site?.answer(url.pathname, request.headers));
+        (await gate?.refusalOf(caller)) ??
+        (await site?.answer(url.pathname, request.headers, gate?.mayReadKeys(caller)));
       if (answer === undefined) await this.#route(url, caller, request, response);
       else response.writeHead(answer.status, answer.headers).end(answer.body);
     } catch (error) {

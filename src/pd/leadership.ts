@@ -29,6 +29,7 @@ import { assertSafePointsAdvance, HISTORY_STEPS, nextSafePoints } from './safe-p
 import { DEFAULT_SCHEDULE, type ScheduleOptions, SILENT_MS } from './schedule/snapshot.js';
 import { forEachSlice, SLICE_LENGTH } from './slices.js';
 import { StoreCommands } from './store-commands.js';
+import { LOAD_VIEW, LoadHistory } from './dashboard/load-history.js';
 import { TrafficHistory } from './dashboard/traffic-history.js';
 import { CLUSTER_VIEW, clusterView, clusterViewJson, trafficView } from './dashboard/views.js';
 
@@ -82,6 +83,7 @@ export class Leadership {
   readonly #defaultHistoryMs: number;
   readonly #storeCommands: StoreCommands;
   readonly #traffic: TrafficHistory;
+  readonly #load: LoadHistory;
   readonly #controller: OperatorController | undefined;
   readonly #reports = new ReportQueue((status, arrivedMs) => this.#applyReport(status, arrivedMs));
   /** When the latest report from any store was applied. */
@@ -128,6 +130,8 @@ export class Leadership {
         confirm: () => region.confirm(term),
       });
     this.#traffic = new TrafficHistory(env.clock);
+    this.#load = new LoadHistory(env.clock, registry.known);
+    registry.watchRoutes((before, after) => this.#load.recordRoute(before, after));
     this.#reportedMs = nowMs;
   }
 
@@ -162,14 +166,20 @@ export class Leadership {
   async #applyReport(status: ReportedStatus, arrivedMs: number): Promise<void> {
     const { clock } = this.#env;
     const peerIds: number[] = [];
+    const totals = { rows: 0, bytes: 0 };
     await forEachSlice(clock, status.regions, (regions) => {
-      for (const { peerId } of regions) peerIds.push(peerId);
+      for (const { peerId, traffic, bytes } of regions) {
+        peerIds.push(peerId);
+        totals.rows += traffic.reads + traffic.writes;
+        totals.bytes += bytes;
+      }
       this.registry.applyRegions(status, regions, arrivedMs);
       this.allocator.applyRegions(regions);
     });
     this.registry.applyStore(status, peerIds, arrivedMs);
     this.registry.ban(this.#region.record.bannedStores);
     this.allocator.applyStore(status);
+    this.#load.recordReport(status, totals);
     // The event loop gets a turn after a large report, and between two reports of any size.
     if (status.regions.length > SLICE_LENGTH || !this.#reports.isEmpty) await clock.nextTurn();
     const nowMs = clock.monotonicMs();
@@ -217,6 +227,7 @@ export class Leadership {
   /** Returns the named dashboard view as JSON. @throws (rejects) NokvError NOKV_NOT_FOUND for an unknown name */
   async view(name: string): Promise<string> {
     if (name === MEMBERS_VIEW) return JSON.stringify(this.#region.members());
+    if (name === LOAD_VIEW) return this.#load.json();
     const { clock } = this.#env;
     const nowMs = clock.monotonicMs();
     if (name === CLUSTER_VIEW) {

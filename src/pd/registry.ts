@@ -27,7 +27,7 @@ import {
   storeRow,
 } from './pd-rows.js';
 import { ReportedSnapshots } from './reported-snapshots.js';
-import { type KnownRoute, Routes } from './routes.js';
+import { type KnownRoute, type Route, Routes } from './routes.js';
 import type { StoreShares } from './store-shares.js';
 
 /** A store without replicas is removed from the registry after it has been silent for this long. */
@@ -85,6 +85,11 @@ export class Registry {
   /** See `Routes.checkInvariants`. */
   checkInvariants(): void {
     this.#routes.checkInvariants();
+  }
+
+  /** See `Routes.onChange`. */
+  watchRoutes(listener: (before: Route, after: Route) => void): void {
+    this.#routes.onChange = listener;
   }
 
   get routes(): readonly KnownRoute[] {

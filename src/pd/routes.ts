@@ -65,6 +65,8 @@ export class Routes {
   readonly shares = new StoreShares();
   /** The ids of the regions whose route was added, changed or removed. The registry takes out those that it persists. */
   readonly changed = new Set<number>();
+  /** Called before a report replaces the route of a known region. The listener must not keep `after`. */
+  onChange: ((before: Route, after: Route) => void) | undefined = undefined;
   readonly #regions: RegionMap<Mutable<KnownRoute>>;
   #reported = 0;
   /** The number of region boundaries that touch a neighbour or an end of the key space. Two neighbours count as one. */
@@ -110,6 +112,7 @@ export class Routes {
       this.shares.count(known, 1);
       return;
     }
+    if (known !== undefined) this.onChange?.(known.route, report);
     const wasStored =
       known !== undefined && isSameRoute(known.route, report) && !this.changed.has(report.regionId);
     this.#regions.place(nextOf(known, report, heardMs));

@@ -30,6 +30,7 @@ import { Peer, type PeerHost } from './peer.js';
 import { storedFrozenPeers } from './recovery/frozen-row.js';
 import { Alarms } from './status/alarms.js';
 import type { StoreTimestamps } from './time/store-timestamps.js';
+import { LogLag } from './status/log-lag.js';
 
 export interface RegionsHost extends PeerHost {
   readonly log: RaftLog;
@@ -55,6 +56,7 @@ export interface PendingReplica {
 
 export class Regions {
   readonly alarms: Alarms;
+  readonly logLag: LogLag;
   readonly cluster: ClusterState;
   readonly fitness: Fitness;
   readonly space: PeerHost['space'];
@@ -75,6 +77,7 @@ export class Regions {
   constructor(host: RegionsHost) {
     this.#host = host;
     this.alarms = new Alarms(host.env);
+    this.logLag = new LogLag(host.env.clock);
     this.cluster = host.cluster;
     this.fitness = host.fitness;
     this.space = host.space;

@@ -41,6 +41,8 @@ export const VERSION_OF_RUNS = 6;
 export const VERSION_OF_ENCRYPTION = 7;
 /** From this version on, the status of a store and PD's list of stores end with the progress of Raft snapshots. */
 export const VERSION_OF_SNAPSHOT_STATUS = 8;
+/** From this version on, a store's report ends with its load, and a backup follower's survey with the lag of its log. */
+export const VERSION_OF_LOAD = 8;
 export const NONCE_BYTES = 16;
 export const PROOF_BYTES = 32;
 

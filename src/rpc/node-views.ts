@@ -24,6 +24,8 @@ export interface NodeSummary {
   readonly exposedFiles: readonly string[];
   /** The time of the snapshot of the cluster's last full backup, or 0 if none is known. */
   readonly lastBackupMs: number;
+  /** The lag of the change log. Absent if no backup follower has reported it since the node started. */
+  readonly logLagMs?: number | undefined;
   /** Present only for a PD member. */
   readonly isPdLeader?: boolean | undefined;
   /** The URL on which a PD member's cluster page listens. Its host may stand for all addresses of the machine. */

@@ -63,6 +63,34 @@ describe('nokv doctor --workdir', () => {
     expect(status).toBe(0);
   });
 
+  it('shows the backups of a workdir, but not in its copy or in a restore', async () => {
+    const path = workdir();
+    const backupsOf = async (at: string) => (await expectFindings(at, [])).backups;
+    const none = {
+      last_full_ms: null,
+      log_lag_ms: null,
+      notice: expect.stringContaining('recorded'),
+    };
+    const before = await run(`nokv doctor -w ${shellWord(path)}`);
+    expect(before).toMatchObject({
+      status: 0,
+      stderr: expect.stringContaining('No full backup is'),
+    });
+    await run(`nokv backup create -w ${shellWord(path)} --to target`);
+    expect(await backupsOf(path)).toMatchObject({ log_lag_ms: null, notice: null });
+    const db = await open(path);
+    await (await db.followBackup(join(home, 'target'))).checkpoint();
+    await db.close();
+    const after = await run(`nokv doctor -w ${shellWord(path)}`);
+    expect(after.stderr).toMatch(/last full backup .* ago\n.*change log .* behind\n/);
+    expect(after.stdout).toMatch(/checked\n\nhealthy\n$/);
+    expect(await backupsOf(workdir(path))).toMatchObject(none);
+    await run('nokv backup restore --from target --to restored');
+    expect(await backupsOf(join(home, 'restored'))).toMatchObject(none);
+    writeFileSync(join(path, 'changes/last-backup.json'), '{"timeMs":');
+    expect(await backupsOf(path)).toMatchObject({ last_full_ms: null });
+  });
+
   it('exits with status 6 for corruption, and its repair yields a healthy database', async () => {
     const path = workdir();
     mkdirSync(`${path}-repaired`);

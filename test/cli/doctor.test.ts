@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { shellWord } from '../../src/base/text/shell-word.js';
 import { diagnoseCluster } from '../../src/diagnose/checks/cluster-checks.js';
-import { diagnosisLines } from '../../src/cli/doctor/diagnosis-text.js';
+import { backupLines, diagnosisLines } from '../../src/cli/doctor/diagnosis-text.js';
 import { diagnoseProcess } from '../../src/diagnose/checks/process-checks.js';
 import { alarmTexts } from '../../src/rpc/messages/alarm-text.js';
 import { RUN_MANUALLY } from '../../src/sim/env/inline-executor.js';
@@ -79,6 +79,20 @@ describe('diagnoseProcess', () => {
     expect(found(sim)).toEqual([]);
     for (let i = 0; i < 100; i++) await sim.db.put('a', 'b');
     expect(found(sim)).toEqual(['slow-syncs']);
+  });
+
+  it('shows what a process knows about backups, and stays healthy without one', () => {
+    const diagnose = (stats: Record<string, unknown>) =>
+      diagnoseProcess({ address: 'a', stats, healthProblem: '', nowMs: 9000 }, alarmTexts);
+    const linesOf = (stats: Record<string, unknown>) =>
+      backupLines(diagnose(stats), false).join('\n');
+    expect(diagnose({ last_backup_ms: 0 })).toMatchObject({ is_healthy: true, findings: [] });
+    expect(linesOf({ last_backup_ms: 0 })).toContain('No full backup is recorded');
+    expect(linesOf({ last_backup_ms: 4000 })).toContain('last full backup 5.0 s ago');
+    expect(diagnose({ last_backup_ms: 1e12 }).backups?.last_full_age_ms).toBe(0);
+    const following = linesOf({ backup_log: { lag_ms: 2000, checkpoint_ms: 7000 } });
+    expect(following).toMatch(/does not know the last full backup.*change log 2.0 s behind/s);
+    expect(linesOf({ backup_log: { lag_ms: 2000, checkpoint_ms: null } })).not.toContain('behind');
   });
 
   it('reports refused writes', async () => {

@@ -153,6 +153,25 @@ describe('the message codec', () => {
       expect(receiver.messages[i]).toHaveProperty('answer.result', result);
   });
 
+  it.each([7, 8])(
+    'carries the load and the lag of a log only from version 8 on: %i',
+    (protocol) => {
+      const load = { uptimeMs: 9, diskBytes: 2 ** 40, reads: [0, 5], writes: [] };
+      const callsWith = (status: object, survey: object) =>
+        [
+          { kind: 'report', status: { ...statusOf(1, []), ...status }, oldest: 0 },
+          { kind: 'survey', timestamp: 3, ...survey },
+        ] as const;
+      const calls = callsWith({ snapshots: [], load }, { logLagMs: 0 });
+      const [writer, receiver] = [new FrameWriter(), new Receiver()];
+      const request = new RandomMessages(1).request();
+      for (const call of calls) writeRequest(writer, 1, { ...request, call }, protocol);
+      receiver.add(Buffer.concat(writer.take()));
+      for (const [i, call] of (protocol === 8 ? calls : callsWith({}, {})).entries())
+        expect(receiver.messages[i]).toHaveProperty('request.call', call);
+    },
+  );
+
   it('leaves the clocks and alarms of a node out for protocol version 3', () => {
     const older = statusOf(1, []);
     const alarms = [{ kind: 'disk-full', regionId: 0, detail: 'ENOSPC', ageMs: 4 }];

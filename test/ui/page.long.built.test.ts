@@ -181,6 +181,21 @@ describe.runIf(has('Chromium', executablePath !== undefined))('nokv ui', () => {
         .innerText(),
     ).toMatch(/orders\s+130\s/);
     await page.getByRole('region', { name: 'Space on disk' }).getByText('WAL').waitFor();
+    await sees(page, 'No full backup is recorded');
+    const to = join(temporaryDirectory(), 'backups');
+    await outputOf([
+      'backup',
+      'create',
+      '-w',
+      workdir,
+      '--to',
+      to,
+      '--encryption-key-file',
+      keyFile,
+    ]);
+    await click(page, 'Reload');
+    await page.locator('.tiles dd', { hasText: / ago$/ }).waitFor();
+    expect(await page.getByText('No full backup is recorded').count()).toBe(0);
   });
 
   it('finds and fixes a row on a secured cluster, with the permissions of its user', async () => {

@@ -59,6 +59,8 @@ export interface FollowerOptions {
   readonly outlastsOutage?: boolean | undefined;
   /** The origin file in the workdir of a database (origin.ts). Undefined for a cluster. */
   readonly originNote?: OriginNote | undefined;
+  /** Called with the wall time of the newest state that the target can restore, whenever the follower has confirmed one. */
+  readonly onRestorable?: ((checkpointMs: number) => void) | undefined;
 }
 
 export interface LogFollower {
@@ -518,7 +520,10 @@ class Follower implements LogFollower {
   #publish(): void {
     if (this.#chain === undefined) return;
     const hasBase = this.#keeper.basedChain === this.#chain;
-    if (hasBase) this.#restorableMs = this.#storedMs;
+    if (hasBase) {
+      this.#restorableMs = this.#storedMs;
+      this.#options.onRestorable?.(this.#storedMs);
+    }
     if (hasBase && this.#writer !== undefined && this.#failures === 0) this.#lastError = undefined;
     for (const { timeMs, needsBase, resolve } of this.#waiters)
       if (timeMs <= this.#storedMs && (hasBase || !needsBase)) resolve(this.#storedMs);

@@ -29,6 +29,12 @@ export class DurationHistogram {
     this.#totalMs += Math.max(0, ms);
   }
 
+  /** Adds the count of each bucket to `sums`, and extends `sums` up to the last bucket that is not empty. */
+  addCountsTo(sums: number[]): void {
+    const length = this.#counts.findLastIndex((count) => count > 0) + 1;
+    for (let i = 0; i < length; i++) sums[i] = (sums[i] ?? 0) + (this.#counts[i] as number);
+  }
+
   figures(): DurationMetrics {
     return metricsOf(DURATION_BOUNDS_MS, this.#counts, this.#totalMs);
   }

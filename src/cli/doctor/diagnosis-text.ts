@@ -2,14 +2,23 @@
 import chalk from 'chalk';
 import { harmless } from '../../base/text/harmless-text.js';
 import { fold, LINE_WIDTH } from '../format/fold.js';
-import { formatCountOf } from '../../base/text/units.js';
+import { formatCountOf, formatDuration } from '../../base/text/units.js';
 import { type Diagnosis, type Finding, SEVERITIES } from '../../diagnose/checks/diagnosis.js';
 
 const LABEL_WIDTH = 9;
 const COLORS = { error: 'red', warning: 'yellow', note: 'cyan' } as const;
+const UNKNOWN_LAG = {
+  workdir: 'not recorded',
+  cluster: 'not reported by any follower since the stores started',
+  process: 'not known to this process',
+} as const;
 
-/** Colors are used only if `mayColor` is true and the terminal supports them. */
-export function diagnosisLines(diagnosis: Diagnosis, mayColor: boolean): string[] {
+/** Colors are used only if `mayColor` is true and the terminal supports them. `afterOverview` are lines that precede the findings. */
+export function diagnosisLines(
+  diagnosis: Diagnosis,
+  mayColor: boolean,
+  afterOverview: readonly string[] = [],
+): string[] {
   const { kind, target, overview, findings } = diagnosis;
   const counts = SEVERITIES.flatMap((severity) => {
     const { length } = findings.filter((finding) => finding.severity === severity);
@@ -18,9 +27,22 @@ export function diagnosisLines(diagnosis: Diagnosis, mayColor: boolean): string[
   return [
     ...labelled(kind, target, Infinity),
     ...labelled('', overview),
+    ...afterOverview,
     ...findings.flatMap((finding) => ['', ...findingLines(finding, mayColor)]),
     '',
     [diagnosis.is_healthy ? 'healthy' : 'not healthy', ...counts].join(', '),
+  ];
+}
+
+/** Returns the lines about the last full backup and the change log, or none if the target cannot tell. */
+export function backupLines({ kind, backups }: Diagnosis, mayColor: boolean): string[] {
+  if (backups === undefined) return [];
+  const { last_full_age_ms: ageMs, log_lag_ms: lagMs, notice } = backups;
+  const full = labelled('backup', notice ?? `last full backup ${formatDuration(ageMs ?? 0)} ago`);
+  const log = lagMs === null ? UNKNOWN_LAG[kind] : `${formatDuration(lagMs)} behind`;
+  return [
+    ...full.map((line) => (mayColor && notice !== null ? chalk[COLORS.note](line) : line)),
+    ...labelled('log', `change log ${log}`),
   ];
 }
 

@@ -64,6 +64,8 @@ export interface ClusterSourceParts extends ReachedCluster {
   readonly lastBackupMs: number;
   /** The memory for sorting the changes of a round. Default: 16 MiB. */
   readonly sortBytes?: number | undefined;
+  /** Returns the wall time of the newest state that the target can restore, if there is one. */
+  restorableMs?(): number | undefined;
   fullBackup(signal: AbortSignal): Promise<{ readonly timestamp: number }>;
 }
 
@@ -118,6 +120,8 @@ export class ClusterSource implements ChangeSource {
   #marker: HistoryMarker | undefined;
   /** Undefined from the first round on, because the cluster may be rolled back while the follower runs. */
   #lastBackupMs: number | undefined;
+  /** The cluster's wall time minus the monotonic clock, as of the last round. The follower's own wall clock may be wrong. */
+  #leadMs: number | undefined;
   /** The calls of `fetchLatestMs` that wait for a round. */
   readonly #latestWaiters = new Set<(latestMs: number) => void>();
 
@@ -125,7 +129,14 @@ export class ClusterSource implements ChangeSource {
     this.identity = parts.identity;
     this.#parts = parts;
     this.#lastBackupMs = parts.lastBackupMs;
-    this.#resolver = new TsResolver(parts.session, parts.calls);
+    this.#resolver = new TsResolver(parts.session, parts.calls, () => this.#logLagMs());
+  }
+
+  #logLagMs(): number | undefined {
+    const restorableMs = this.#parts.restorableMs?.();
+    if (restorableMs === undefined || this.#leadMs === undefined) return undefined;
+    const nowMs = this.#parts.env.clock.monotonicMs() + this.#leadMs;
+    return Math.max(0, Math.round(nowMs - restorableMs));
   }
 
   async begin(signal: AbortSignal): Promise<LogPoint> {
@@ -288,6 +299,7 @@ export class ClusterSource implements ChangeSource {
       await unlessAborted(readNothing(this.#parts.calls, undefined), signal);
     const goal = await this.#nextGoal(cursor, signal);
     this.#held?.setTime(goal.timeMs - era.offsetMs);
+    this.#leadMs = goal.timeMs - era.offsetMs - this.#parts.env.clock.monotonicMs();
     for (const resolve of earlierWaiters) {
       this.#latestWaiters.delete(resolve);
       resolve(Math.max(lastWriteMsOf(goal) - era.offsetMs, point.checkpointMs + 1));

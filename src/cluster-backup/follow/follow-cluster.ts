@@ -53,9 +53,11 @@ export async function followCluster(
   const session = new AdminSession(env, addresses, { ...credentials, records });
   const id = String(records.record.identity);
   const guard = new PlainTargetGuard(env, cluster.nodes, store);
+  let follower: LogFollower | undefined;
   const source = new ClusterSource({
     ...{ env, ...cluster, session, guard, maxLagMs, sortBytes, owner: ownerOf(credentials) },
     lastBackupMs: records.record.lastBackup.value,
+    restorableMs: () => follower?.stats().checkpointMs,
     identity: { kind: 'cluster', id, name: addresses.join(',') },
     fullBackup: (signal) =>
       connectAndBackUp(env, { addresses, credentials, records }, store, { signal, bytesPerSecond }),
@@ -69,7 +71,7 @@ export async function followCluster(
   try {
     checkRecord(records.record);
     await patiently(env, cluster.calls, { signal: options.signal }, () => guard.check());
-    const follower = await startFollower(env, store, source, options);
+    follower = await startFollower(env, store, source, options);
     follower.done.then(close, close);
     return follower;
   } catch (error) {

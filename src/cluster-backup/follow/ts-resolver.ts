@@ -17,12 +17,19 @@ const RETRY_MS = 300;
 export class TsResolver {
   readonly #session: AdminSession;
   readonly #calls: ClusterCalls;
+  readonly #logLagMs: () => number | undefined;
   /** The addresses that the stores advertise, by store id. */
   #stores = new Map<number, string>();
   /** The id of the store that has last answered at each of the user's addresses. That store need not be asked twice. */
   readonly #seeds = new Map<string, number>();
 
-  constructor(session: AdminSession, calls: ClusterCalls) {
+  /** Every request carries the result of `logLagMs`, from which the cluster page and the doctor take the lag. */
+  constructor(
+    session: AdminSession,
+    calls: ClusterCalls,
+    logLagMs = (): number | undefined => undefined,
+  ) {
+    this.#logLagMs = logLagMs;
     this.#session = session;
     this.#calls = calls;
   }
@@ -89,7 +96,8 @@ export class TsResolver {
 
   async #ask(address: string, timestamp: number): Promise<ResolveTsResult> {
     try {
-      const result = await this.#session.call('survey', address, { kind: 'survey', timestamp });
+      const call = { kind: 'survey', timestamp, logLagMs: this.#logLagMs() } as const;
+      const result = await this.#session.call('survey', address, call);
       const isSeed = this.#session.addresses.includes(address);
       if (isSeed) this.#seeds.set(address, result.stores[0]?.storeId ?? 0);
       // A lock that stays is reported again by the next answer.

@@ -7,6 +7,7 @@ import { shellWord } from '../../base/text/shell-word.js';
 import type { ClusterSurvey, RegionTrouble } from '../survey.js';
 import { formatCountOf, formatDuration } from '../../base/text/units.js';
 import { alarmFindings } from './alarm-checks.js';
+import { BACKUP_NOTICES, backupStatusOf } from './backup-status.js';
 import { type Candidate, type Diagnosis, diagnosisOf, type Finding } from './diagnosis.js';
 import { checkDisk } from './disk-check.js';
 import { checkExposure } from './exposure-check.js';
@@ -99,7 +100,9 @@ export function diagnoseCluster(survey: ClusterSurvey, flags: ClusterFlags): Dia
   const fullNodes = new Set(
     survey.alarms.filter(({ kind }) => kind === 'disk-full').map(({ node }) => node),
   );
-  return diagnosisOf({ kind: 'cluster', target, overview }, [
+  const notice = BACKUP_NOTICES[survey.backups?.isUnanswered === true ? 'unanswered' : 'cluster'];
+  const backups = survey.backups && backupStatusOf(survey.backups, notice);
+  return diagnosisOf({ kind: 'cluster', target, overview, ...(backups && { backups }) }, [
     ...alarmFindings(survey.alarms, cluster),
     ...possibleFindings(survey, cluster),
     checkPdVoters(survey),

@@ -1,6 +1,7 @@
 /** What `nokv doctor` reports, in the shape that --json prints. docs/operations/doctor.md lists the findings. */
 import { NokvError } from '../../base/errors.js';
 import { formatCount } from '../../base/text/units.js';
+import type { BackupStatus } from './backup-status.js';
 
 /** Ordered from most to least severe. A note does not change the exit status. */
 export const SEVERITIES = ['error', 'warning', 'note'] as const;
@@ -24,6 +25,8 @@ export interface Diagnosis {
   readonly overview: string;
   readonly is_healthy: boolean;
   readonly findings: readonly Finding[];
+  /** Absent if the target cannot tell, as with the workdir of a node. */
+  readonly backups?: BackupStatus | undefined;
 }
 
 /** The result of one check. It becomes a finding only if it has evidence. */
@@ -33,7 +36,7 @@ const EVIDENCE_LINES_MAX = 10;
 
 /** `results` has one entry per check, which is undefined or has no evidence if the check found nothing. */
 export function diagnosisOf(
-  subject: Pick<Diagnosis, 'kind' | 'target' | 'overview'>,
+  subject: Pick<Diagnosis, 'kind' | 'target' | 'overview' | 'backups'>,
   results: readonly (Candidate | undefined)[],
 ): Diagnosis {
   const findings = results

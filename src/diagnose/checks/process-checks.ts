@@ -13,6 +13,7 @@ import {
 import type { AlarmText } from '../../rpc/messages/alarm-text.js';
 import type { Alarm } from '../../rpc/messages/alarms.js';
 import { alarmFindings } from './alarm-checks.js';
+import { BACKUP_NOTICES, type BackupStatus, backupStatusOf } from './backup-status.js';
 import { type Diagnosis, diagnosisOf, type Finding } from './diagnosis.js';
 import { checkDisk } from './disk-check.js';
 import { checkExposure } from './exposure-check.js';
@@ -247,12 +248,21 @@ export function diagnoseProcess(facts: ProcessFacts, describeAlarms: DescribeAla
   };
   const exposed = valueAt(stats, 'exposed_files');
   const overview = `up ${formatDuration(at('uptime_ms'))}, ${formatCountOf(at('entries'), 'entry', 'entries')}, files not checked`;
-  return diagnosisOf({ kind: 'process', target: address, overview }, [
+  return diagnosisOf({ kind: 'process', target: address, overview, backups: backupsIn(facts) }, [
     checkDisk(disk, 'The disk', line('stats')),
     ...alarmFindings(describeAlarms(at('raft.store_id'), alarmsIn(stats))),
     ...findings,
     checkExposure(Array.isArray(exposed) ? exposed.map(String) : []),
   ]);
+}
+
+/** A node knows the last full backup of its cluster, and a process with a follower knows the lag of its log. */
+function backupsIn({ stats, nowMs }: ProcessFacts): BackupStatus {
+  const lastFullMs = numberAt(stats, 'last_backup_ms');
+  const hasCheckpoint = numberAt(stats, 'backup_log.checkpoint_ms') !== null;
+  const logLagMs = hasCheckpoint ? (numberAt(stats, 'backup_log.lag_ms') ?? undefined) : undefined;
+  const notice = BACKUP_NOTICES[lastFullMs === null ? 'process' : 'cluster'];
+  return backupStatusOf({ nowMs, lastFullMs: lastFullMs || undefined, logLagMs }, notice);
 }
 
 function alarmsIn(stats: ShownStats): Alarm[] {

@@ -6,6 +6,7 @@ import { MIB } from '../../base/limits.js';
 import { shellWord } from '../../base/text/shell-word.js';
 import type { WorkdirSurvey } from '../survey.js';
 import { formatBytes, formatPercent } from '../../base/text/units.js';
+import { BACKUP_NOTICES, backupStatusOf } from './backup-status.js';
 import { type Candidate, type Diagnosis, diagnosisOf, type Finding } from './diagnosis.js';
 import { checkDisk } from './disk-check.js';
 import { checkExposure } from './exposure-check.js';
@@ -24,7 +25,8 @@ export function diagnoseWorkdir(survey: WorkdirSurvey, isQuick = false): Diagnos
   const fatal = fatalFindings(survey);
   // With a corrupt manifest, every table looks orphaned and an open would not recover, so the lesser checks would mislead.
   const isReadable = fatal.every(({ evidence }) => evidence.length === 0);
-  return diagnosisOf({ kind: 'workdir', target: path, overview }, [
+  const backups = survey.backups && backupStatusOf(survey.backups, BACKUP_NOTICES.workdir);
+  return diagnosisOf({ kind: 'workdir', target: path, overview, ...(backups && { backups }) }, [
     ...fatal,
     checkDisk(survey, 'The disk', command('space', survey)),
     ...stateFindings(survey),

@@ -2,12 +2,18 @@
  * Collects the facts about a workdir for `nokv doctor`: its integrity, its use of space, and the process that has it open. It
  * only reads.
  */
+import { readTimeNote } from '../../backup/time-notes.js';
 import type { Fs } from '../../base/env.js';
 import { sumOfStoredBytes } from '../../engine/inspect/workdir-files.js';
-import type { WorkdirSurvey } from '../survey.js';
+import type { BackupSurvey, WorkdirSurvey } from '../survey.js';
 import { isCutOffRestore } from '../../engine/recovery/cut-off-restore.js';
 import { reserveFor, storedBytes } from '../../engine/write/reserve.js';
-import { CURRENT_NAME } from '../../engine/files/file-names.js';
+import {
+  CURRENT_NAME,
+  LAST_BACKUP_NAME,
+  LAST_CHECKPOINT_NAME,
+} from '../../engine/files/file-names.js';
+import { settledPath } from '../../engine/files/settled-path.js';
 import { freeBytes } from '../../engine/write/free-bytes.js';
 import {
   type CheckOptions,
@@ -69,6 +75,7 @@ export async function surveyWorkdir(
       totalBytes: sumOfStoredBytes(inspection.files),
       walBytes: inspection.wals.reduce((sum, wal) => sum + wal.validBytes, 0),
       orphanBytes: sumOfStoredBytes(inspection.files.filter(({ name }) => orphans.has(name))),
+      backups: role === 'node' ? undefined : backupsOf(inspection),
       ...(check?.is_sound === true
         ? await reclaimable(inspection, options)
         : { compactBytes: 0, collectBytes: 0 }),
@@ -88,6 +95,15 @@ function roleOf({ fs, workdir, findings }: Inspection): WorkdirSurvey['role'] {
     findings.addError(error);
   }
   return 'node';
+}
+
+function backupsOf({ env, fs, workdir, manifest }: Inspection): BackupSurvey | undefined {
+  if (manifest.header === undefined) return undefined;
+  const of = { workdir: settledPath(env.fs, workdir), database: manifest.header.identity };
+  const checkpointMs = readTimeNote(fs, of, LAST_CHECKPOINT_NAME);
+  const nowMs = env.clock.nowMs();
+  const logLagMs = checkpointMs === undefined ? undefined : nowMs - checkpointMs;
+  return { nowMs, lastFullMs: readTimeNote(fs, of, LAST_BACKUP_NAME), logLagMs };
 }
 
 /** A lock file that Git tracks holds no data. */

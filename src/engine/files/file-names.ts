@@ -23,6 +23,9 @@ export const SET_ASIDE_SUFFIX = '.set-aside';
 export const CHANGES_DIRECTORY = 'changes';
 /** In CHANGES_DIRECTORY, the note of which change log the database continues (backup/log/origin.ts). */
 export const ORIGIN_NAME = 'origin.json';
+/** In CHANGES_DIRECTORY, the times of the last full backup and of the end of the change log (backup/time-notes.ts). */
+export const LAST_BACKUP_NAME = 'last-backup.json';
+export const LAST_CHECKPOINT_NAME = 'last-checkpoint.json';
 /** The name prefixes of the tables in INCOMING_DIRECTORY and OUTGOING_DIRECTORY. */
 export const SYSTEM_ROWS = 'system';
 export const REGION_ROWS = 'rows';
@@ -33,7 +36,7 @@ const OWN_FILE_NAMES: ReadonlyMap<string, RegExp> = new Map([
   [CORRUPT_DIRECTORY, /^\d{5,10}\.(?:sst|vlog)$/],
   [
     CHANGES_DIRECTORY,
-    /^(?:\d{5,10}\.wal|ingest-\d+\.sst|(?:(?:index|ledger|retention|origin)\.json|follower)(?:\.tmp)?)$/,
+    /^(?:\d{5,10}\.wal|ingest-\d+\.sst|(?:(?:index|ledger|retention|origin|last-backup|last-checkpoint)\.json|follower)(?:\.tmp)?)$/,
   ],
 ]);
 

@@ -4,12 +4,23 @@ import { IoError } from '../../base/errors.js';
 import { linkOrCopySteps } from '../../base/files/hard-links.js';
 import { replaceTextSteps } from '../../base/files/replace-file.js';
 import { directorySync, type Syncable, type SyncSteps } from '../../base/files/sync-steps.js';
-import { CHANGES_DIRECTORY, isOwnFileName, ORIGIN_NAME } from '../files/file-names.js';
+import {
+  CHANGES_DIRECTORY,
+  isOwnFileName,
+  LAST_BACKUP_NAME,
+  LAST_CHECKPOINT_NAME,
+  ORIGIN_NAME,
+} from '../files/file-names.js';
 import { INDEX_NAME } from './index-file.js';
 import { RETENTION_NAME } from './retention-file.js';
 
 /** The files in the directory of the history that do not belong to it. */
-const LASTING_NAMES: readonly string[] = [RETENTION_NAME, ORIGIN_NAME];
+const LASTING_NAMES: readonly string[] = [
+  RETENTION_NAME,
+  ORIGIN_NAME,
+  LAST_BACKUP_NAME,
+  LAST_CHECKPOINT_NAME,
+];
 /** The names of segments and ingested tables, whose deletion may take long. */
 const LARGE_NAME = /\.(?:wal|sst)$/;
 

@@ -4,7 +4,8 @@
  *   /                   the page, with page.js and page.css beside it
  *   /api/cluster        stores, their alarms, regions and running operators, as JSON (pd/dashboard/view-types.ts)
  *   /api/member-alarms  the alarms of PD's members
- *   /api/nodes          the versions, latencies and certificates of all nodes, and the last backup
+ *   /api/nodes          the versions, latencies and certificates of all nodes, and the state of the backups
+ *   /api/load           the last hour of each store, and its moves, elections and alarms
  *   /api/findings       the doctor's findings
  *   /api/MEASURE        traffic by key range and time
  *
@@ -12,6 +13,13 @@
  * that. Without a secret, an endpoint on a loopback address accepts only local host
  * names. That prevents DNS rebinding, in which a foreign web page reads the endpoint through a browser on this machine.
  */
+import {
+  alarmsWithoutKeys,
+  clusterWithoutKeys,
+  findingsWithoutKeys,
+  trafficWithoutKeys,
+} from '../../pd/dashboard/hidden-keys.js';
+import { LOAD_VIEW } from '../../pd/dashboard/load-history.js';
 import { MEASURES } from '../../pd/dashboard/traffic-history.js';
 import { CLUSTER_VIEW } from '../../pd/dashboard/views.js';
 import { isLoopback } from '../../rpc/net/server.js';
@@ -50,7 +58,16 @@ const HEADERS = {
 const API = '/api/';
 export const MEMBER_ALARMS_VIEW = 'member-alarms';
 export const OVERVIEWS = ['nodes', 'findings'] as const;
-const VIEWS: readonly string[] = [CLUSTER_VIEW, MEMBER_ALARMS_VIEW, ...OVERVIEWS, ...MEASURES];
+
+/** The views, each with the function that removes its keys, or null if it has none. */
+const VIEWS = new Map<string, ((view: never) => object) | null>([
+  [CLUSTER_VIEW, clusterWithoutKeys],
+  [MEMBER_ALARMS_VIEW, alarmsWithoutKeys],
+  ['findings', findingsWithoutKeys],
+  ['nodes', null],
+  [LOAD_VIEW, null],
+  ...MEASURES.map((name) => [name, trafficWithoutKeys] as const),
+]);
 
 export class PdSite implements Site {
   readonly #host: PdSiteHost;
@@ -60,20 +77,33 @@ export class PdSite implements Site {
   }
 
   /** Returns undefined for an unknown path. @throws (rejects) NokvError if PD has no leader */
-  async answer(path: string, headers: SiteHeaders): Promise<SiteAnswer | undefined> {
-    const { files, view, isLocalOnly } = this.#host;
+  async answer(
+    path: string,
+    headers: SiteHeaders,
+    mayReadKeys = true,
+  ): Promise<SiteAnswer | undefined> {
+    const { files, isLocalOnly } = this.#host;
     const file = new Map([
       ['/', [files.html, 'text/html']],
       ['/page.js', [files.script, 'text/javascript']],
       ['/page.css', [files.style, 'text/css']],
     ]).get(path);
     const name = path.startsWith(API) ? path.slice(API.length) : '';
-    if (file === undefined && !VIEWS.includes(name)) return undefined;
+    if (file === undefined && !VIEWS.has(name)) return undefined;
     if (isLocalOnly && !isLoopback(nameOfHost(headers.host))) {
       return answerOf(403, 'Only for names of this machine, such as localhost, or with a secret\n');
     }
-    const [body = '', type = ''] = file ?? [await view(name), 'application/json'];
+    const [body = '', type = ''] = file ?? [
+      await this.#view(name, mayReadKeys),
+      'application/json',
+    ];
     return answerOf(200, body, type);
+  }
+
+  async #view(name: string, mayReadKeys: boolean): Promise<string> {
+    const json = await this.#host.view(name);
+    const withoutKeys = mayReadKeys ? undefined : VIEWS.get(name);
+    return withoutKeys ? JSON.stringify(withoutKeys(JSON.parse(json) as never)) : json;
   }
 }
 

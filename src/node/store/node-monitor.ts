@@ -76,6 +76,7 @@ export class NodeMonitor {
       certificate: due && { renewMs: due.renew_ms, expiresMs: due.expires_ms },
       exposedFiles: this.#exposedFiles(),
       lastBackupMs: node.cluster.record.lastBackup.value,
+      logLagMs: node.regions.logLag.ms,
       isPdLeader: extras.isPdLeader?.(),
       pageUrl: extras.pageUrl?.(),
     };

@@ -32,6 +32,7 @@ import { LockJanitor } from './lock-janitor.js';
 import { NodeService } from './node-service.js';
 import { startReplicaRepair } from './replica-repair.js';
 import { PdMembersRow } from './pd-members-row.js';
+import { loadReaderOf } from './store-load.js';
 import { AutoSplitter, REGION_BYTES, REGION_ROWS } from '../../raftstore/admin/split.js';
 import type { CallerIdentity } from '../../rpc/net/caller.js';
 import { callOnce } from '../../rpc/net/call-once.js';
@@ -169,6 +170,7 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
     };
     const serverOptions = { storeId, tls, secret, access, onOverload, allowEverybody, clientsRoom };
     const server = await serveRpc(env, options.listen, serverOptions, service);
+    pd?.reportLoad(loadReaderOf(env.clock, opened, server.times));
     if (pd !== undefined) ({ janitor, splitter } = startBackgroundTasks(env, options, opened, pd));
     const stopRepair = startReplicaRepair(env, opened, transport, options);
     const closeAll = closerOf(opened, server, close);

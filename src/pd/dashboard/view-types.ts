@@ -15,6 +15,8 @@ export interface ClusterView extends StoresReport {
   readonly snapshotLines?: readonly string[];
   /** The alarms in the last report of each store. A PD leader of an older release sends none. */
   readonly alarms?: readonly AlarmView[];
+  /** True if the user may not read all keys, so that the view shows none. */
+  readonly hidesKeys?: boolean;
 }
 
 export interface AlarmView {
@@ -55,6 +57,49 @@ export interface TrafficView {
   readonly levelsPerDoubling: number;
 }
 
+/** The last hour of the stores. Time is divided into slots, and every list of values has one entry per slot, oldest first. */
+export interface LoadView {
+  readonly slotMs: number;
+  /** The number of complete slots. */
+  readonly slots: number;
+  /** The time since the last of them ended. The view has no wall time, so that a wrong clock in the cluster cannot distort it. */
+  readonly ageMs: number;
+  /** True if the first slot is that in which this PD member became the leader. */
+  readonly beginsWithTerm: boolean;
+  readonly events: readonly LoadEvents[];
+  /** The number of stores for which the history has no room. */
+  readonly omittedStores: number;
+  readonly stores: readonly StoreSeries[];
+}
+
+export type LoadEventKind = 'move' | 'election' | 'alarm';
+
+/** The events of one kind in one slot. Their texts name no keys. */
+export interface LoadEvents {
+  readonly slot: number;
+  readonly kind: LoadEventKind;
+  readonly count: number;
+  /** Describes the first few of them. */
+  readonly texts: readonly string[];
+}
+
+/** All values are null in a slot without a report. */
+export interface StoreSeries {
+  readonly storeId: number;
+  /** The store has belonged to the cluster from slot `from` up to slot `to`, exclusively. */
+  readonly from: number;
+  readonly to: number;
+  /** The slots in which the store ran an older release. Their `requests` count rows, and their `diskBytes` is an estimate. */
+  readonly olderSlots: readonly number[];
+  /** Per second. */
+  readonly requests: readonly (number | null)[];
+  /** The 99th percentile, or null without such a request. */
+  readonly readMs: readonly (number | null)[];
+  readonly writeMs: readonly (number | null)[];
+  /** Every slot with a report has this value. */
+  readonly diskBytes: readonly (number | null)[];
+}
+
 export interface NodesView {
   /** The wall time of the member that has collected the view. */
   readonly nowMs: number;
@@ -62,6 +107,8 @@ export interface NodesView {
   readonly windowMs: number;
   /** The wall time of the last full backup, or 0 if none is known. */
   readonly lastBackupMs: number;
+  /** The lag of the change log. Absent if no backup follower has reported it to a running store. */
+  readonly logLagMs?: number | undefined;
   readonly members: readonly NodeRow[];
   readonly stores: readonly NodeRow[];
 }

@@ -10,7 +10,7 @@ import { ClosedError, NokvError, TimeoutError } from '../../base/errors.js';
 import type { Call, Failure, Result, RpcResponse } from '../../rpc/messages/calls.js';
 import type { ClusterRecord, RecordHolder } from '../../rpc/messages/cluster-record.js';
 import type { Pd, SafePoints, StoresCall, StoresReport } from '../../rpc/messages/pd.js';
-import type { NodeStatus } from '../../rpc/messages/status.js';
+import type { NodeStatus, StoreLoad } from '../../rpc/messages/status.js';
 import type { CallerIdentity } from '../../rpc/net/caller.js';
 import { TurnOutbox } from '../../rpc/net/turn-outbox.js';
 import { PdConnection } from './pd-connection.js';
@@ -77,7 +77,10 @@ export class PdLink implements Pd, PdRequestOwner {
   #isRetryDue = false;
   #isClosed = false;
 
-  /** Starts to connect at once, and reconnects until `close`. The addresses must be valid for `addressOf`. */
+  /** Starts to connect at once, and reconnects until `close`. The addresses must be valid for `addressOf`. */ #readLoad:
+    | (() => StoreLoad)
+    | undefined = undefined;
+
   constructor(env: Env, options: PdLinkOptions) {
     const { addresses, identity, records, timestampMs = TIMESTAMP_MS } = options;
     this.#onReported = options.onReported;
@@ -143,9 +146,15 @@ export class PdLink implements Pd, PdRequestOwner {
     const takenMs = clock.monotonicMs();
     const result = await this.#call(() => {
       const waitedMs = Math.floor(clock.monotonicMs() - takenMs);
-      return { kind: 'report', status: withClockAdvanced(status, waitedMs), oldest };
+      const load = this.#readLoad?.();
+      return { kind: 'report', status: { load, ...withClockAdvanced(status, waitedMs) }, oldest };
     });
     return result.kind === 'report' ? result : { safePoint: 0, released: 0 };
+  }
+
+  /** Adds the result of `read` to every later report. */
+  reportLoad(read: () => StoreLoad): void {
+    this.#readLoad = read;
   }
 
   async stores(call: StoresCall): Promise<StoresReport> {

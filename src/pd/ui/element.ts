@@ -13,6 +13,18 @@ export function element<T extends keyof HTMLElementTagNameMap>(
   return made;
 }
 
+/** Creates an element of an SVG image. */
+export function shape(
+  tag: 'svg' | 'path',
+  attributes: Readonly<Record<string, string | number>>,
+  ...children: readonly Node[]
+): SVGElement {
+  const made = document.createElementNS('http://www.w3.org/2000/svg', tag);
+  for (const [name, value] of Object.entries(attributes)) made.setAttribute(name, String(value));
+  made.append(...children);
+  return made;
+}
+
 /** Returns an element of the static page. */
 export function byId<T extends HTMLElement>(id: string, type: new () => T): T {
   const found = document.getElementById(id);

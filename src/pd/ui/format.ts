@@ -31,11 +31,12 @@ export function latencyText(ms: number): string {
   return ms < 995 ? `${Number(ms.toPrecision(2))} ms` : `${Number((ms / 1000).toPrecision(2))} s`;
 }
 
-/** Formats a time of day in the browser's time zone, such as "14:05". */
-export function clockText(wallMs: number): string {
+/** Formats a time of day in the browser's time zone, such as "14:05" or "14:05:30". */
+export function clockText(wallMs: number, hasSeconds = false): string {
   const date = new Date(wallMs);
   const two = (value: number): string => String(value).padStart(2, '0');
-  return `${two(date.getHours())}:${two(date.getMinutes())}`;
+  const seconds = hasSeconds ? `:${two(date.getSeconds())}` : '';
+  return `${two(date.getHours())}:${two(date.getMinutes())}${seconds}`;
 }
 
 /**
@@ -43,3 +44,14 @@ export function clockText(wallMs: number): string {
  * estimates the size have missed the region.
  */
 export const sizeText = (bytes: number): string => (bytes === 0 ? '-' : bytesText(bytes));
+
+/** Formats the age of the last full backup and the lag of the change log, for the tiles of both pages. Null means unknown. */
+export function backupTexts(
+  ageMs: number | null,
+  lagMs: number | null,
+): { full: string; log: string } {
+  return {
+    full: ageMs === null ? 'no record' : `${durationText(Math.max(0, ageMs))} ago`,
+    log: lagMs === null ? 'no record' : `${durationText(lagMs)} lag`,
+  };
+}

@@ -3,6 +3,7 @@ import type {
   AlarmView,
   ClusterView,
   FindingView,
+  LoadView,
   NodesView,
   TrafficView,
 } from '../dashboard/view-types.js';
@@ -11,6 +12,7 @@ import { byId } from './element.js';
 import { showFindings } from './finding-list.js';
 import { clockText } from './format.js';
 import { HeatMap } from './heat-map.js';
+import { LoadCharts } from './load-charts.js';
 import { showNodes } from './node-tables.js';
 import { regionOf } from './region.js';
 import { RegionTable } from './region-table.js';
@@ -20,6 +22,7 @@ import { Tiles } from './tiles.js';
 const CLUSTER_MS = 5_000;
 const TRAFFIC_MS = 20_000;
 
+const charts = new LoadCharts();
 const table = new RegionTable();
 const tiles = new Tiles(() => {
   table.find('', true);
@@ -51,6 +54,7 @@ function showCluster(view: ClusterView): void {
   showAlarms([...alarms.members, ...alarms.stores]);
   const ids = stores.map(({ storeId }) => storeId);
   table.show(regions, ids);
+  byId('no-keys', HTMLElement).hidden = view.hidesKeys !== true;
 }
 
 function chosenMeasure(): string {
@@ -80,12 +84,20 @@ async function refreshFindings(): Promise<void> {
   showFindings((await ask('findings')) as FindingView[]);
 }
 
+async function refreshLoad(): Promise<void> {
+  try {
+    charts.show((await ask('load')) as LoadView);
+  } catch (error) {
+    charts.showProblem(error instanceof Error ? error.message : String(error));
+  }
+}
+
 /** The refreshes that are still waiting. A browser has only six connections to a server, so they must not pile up. */
 const running = new Set<() => Promise<void>>();
 
 async function refreshCluster(): Promise<void> {
   // A node that hangs must not delay the rest of the page. If the endpoint itself is gone, the request below reports that.
-  for (const refresh of [refreshMembers, refreshNodes, refreshFindings]) {
+  for (const refresh of [refreshMembers, refreshNodes, refreshFindings, refreshLoad]) {
     if (running.has(refresh)) continue;
     running.add(refresh);
     void refresh()

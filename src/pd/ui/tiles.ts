@@ -1,8 +1,11 @@
 /** The summary tiles for the cluster. The tile that counts regions with problems is a button that lists them. */
 import type { ClusterView, NodesView, ReportedStore } from '../dashboard/view-types.js';
 import { byId, element } from './element.js';
-import { countText, durationText, sizeText } from './format.js';
+import { backupTexts, countText, sizeText } from './format.js';
 import type { Region } from './region.js';
+
+/** The threshold of the alert on the lag of the change log. */
+const LAG_MS_MAX = 60_000;
 
 class Tile {
   readonly element: HTMLElement;
@@ -13,10 +16,10 @@ class Tile {
     this.element = element(tag, 'tile', this.#figure, this.#label);
   }
 
-  show(figure: string, label: string, isBad = false): void {
+  show(figure: string, label: string, tone: '' | 'bad' | 'warn' = ''): void {
     this.#figure.textContent = figure;
     this.#label.textContent = label;
-    this.element.classList.toggle('bad', isBad);
+    this.element.className = `tile ${tone}`;
   }
 }
 
@@ -27,6 +30,7 @@ export class Tiles {
   readonly #writes = new Tile('div');
   readonly #reads = new Tile('div');
   readonly #backup = new Tile('div');
+  readonly #log = new Tile('div');
   readonly #bad = new Tile('button');
 
   constructor(onBad: () => void) {
@@ -38,15 +42,20 @@ export class Tiles {
       this.#writes,
       this.#reads,
       this.#backup,
+      this.#log,
       this.#bad,
     ];
     byId('tiles', HTMLElement).append(...all.map((tile) => tile.element));
     this.#backup.show('-', 'last full backup');
+    this.#log.show('-', 'change log');
   }
 
-  showBackup({ lastBackupMs, nowMs }: NodesView): void {
-    const age = `${durationText(Math.max(0, nowMs - lastBackupMs))} ago`;
-    this.#backup.show(lastBackupMs === 0 ? 'none' : age, 'last full backup');
+  showBackup({ lastBackupMs, logLagMs, nowMs }: NodesView): void {
+    const isKnown = lastBackupMs !== 0;
+    const { full, log } = backupTexts(isKnown ? nowMs - lastBackupMs : null, logLagMs ?? null);
+    this.#backup.show(full, 'last full backup', isKnown ? '' : 'warn');
+    this.#log.show(log, 'change log', (logLagMs ?? 0) > LAG_MS_MAX ? 'warn' : '');
+    byId('no-backup', HTMLElement).hidden = isKnown;
   }
 
   show(
@@ -64,7 +73,7 @@ export class Tiles {
     this.#stores.show(
       isLess ? `${up} of ${stores.length}` : String(up),
       stores.length === 1 ? 'store up' : 'stores up',
-      isLess,
+      isLess ? 'bad' : '',
     );
     const count = regions.length + (unlisted?.regions ?? 0);
     const listed = unlisted === undefined ? '' : `, ${countText(regions.length)} listed`;
@@ -75,7 +84,7 @@ export class Tiles {
     this.#bad.show(
       countText(bad),
       bad === 1 ? 'region has a problem' : 'regions have a problem',
-      bad > 0,
+      bad > 0 ? 'bad' : '',
     );
   }
 }

@@ -31,8 +31,12 @@ const WAIT_MS = 250;
 const RECHECK_MS = 4;
 const LOCKS_MAX = 256;
 
-export async function resolveTs(host: ResolveTsHost, { timestamp }: ResolveTsCall): Promise<Reply> {
+export async function resolveTs(
+  host: ResolveTsHost,
+  { timestamp, logLagMs }: ResolveTsCall,
+): Promise<Reply> {
   const { clock, regions, book } = host;
+  if (logLagMs !== undefined) regions.logLag.record(logLagMs);
   const poller = new Poller(clock, { timeoutMs: WAIT_MS, delayMs: RECHECK_MS });
   const resolved: ResolvedRegion[] = [];
   let waiting = [...regions.peers.values()]

@@ -128,6 +128,10 @@ export interface RpcResponse {
   readonly failure: Failure | undefined;
 }
 
+/** The calls that the cluster page counts as reads, and as writes. */
+export const READ_CALLS: readonly Call['kind'][] = ['get', 'scan'];
+export const WRITE_CALLS: readonly Call['kind'][] = ['write', 'prewrite', 'resolve', 'execute'];
+
 const RELEASED_LABELS: Partial<Record<Call['kind'], string>> = {
   prewrite: 'lock',
   resolve: 'settle',

@@ -12,7 +12,7 @@ import {
   variant,
   type Variants,
 } from '../../base/bytes/schema.js';
-import { VERSION_OF_RUNS } from '../format.js';
+import { VERSION_OF_LOAD, VERSION_OF_RUNS } from '../format.js';
 import { CHANGED_ROWS, POSITION } from './changes-codec.js';
 import { BOUNDS, RANGE, STORE_ADDRESS, TRANSACTION } from './common-fields.js';
 import type {
@@ -21,19 +21,35 @@ import type {
   FollowResult,
   HistoryPage,
   ResolvedRegion,
+  ResolveTsCall,
   StoreRuns,
   UnorderedInterval,
 } from './follow.js';
 import { CALL_HISTORY, CALL_RESOLVE_TS, RESULT_HISTORY, RESULT_RESOLVE_TS } from './tags.js';
 
 export const FOLLOW_CALLS: Variants<FollowCall, 'kind'> = {
-  survey: variant(CALL_RESOLVE_TS, { timestamp: int }),
+  // The encoder leaves the lag to `writeLagTrailer`, which knows the protocol version.
+  survey: {
+    tag: CALL_RESOLVE_TS,
+    body: {
+      write: (writer, { timestamp }) => writer.varint(timestamp),
+      read(reader) {
+        const timestamp = reader.read();
+        return reader.isDone ? { timestamp } : { timestamp, logLagMs: reader.read() };
+      },
+    },
+  },
   history: variant(CALL_HISTORY, {
     upTo: int,
     bytesMax: int,
     parts: list(struct({ regionId: int, term: int, ...RANGE, after: POSITION })),
   }),
 };
+
+/** Ends a survey with the lag of the follower's log, if there is one and the store can read it. */
+export function writeLagTrailer(writer: ByteWriter, call: ResolveTsCall, protocol: number): void {
+  if (protocol >= VERSION_OF_LOAD && call.logLagMs !== undefined) writer.varint(call.logLagMs);
+}
 
 const INTERVAL = struct<UnorderedInterval>({ from: int, to: int });
 

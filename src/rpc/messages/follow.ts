@@ -13,6 +13,8 @@ export interface ResolveTsCall {
   readonly kind: 'survey';
   /** A timestamp that PD, or a region that assigns its own versions, gave out before this call was sent. 0 only finds the leaders. */
   readonly timestamp: number;
+  /** The age of the newest state that the follower's target can restore. Absent if there is none, and before protocol version 8. */
+  readonly logLagMs?: number | undefined;
 }
 
 /** The timestamps in [from, to) at which a region had no common order with the others. `to` is 0 while that lasts; both are 0 for none. */

@@ -8,7 +8,7 @@ import { type Call, PREDECESSORS_MAX, type Request, type RequestId } from './cal
 import { CHANGES_CALLS } from './changes-codec.js';
 import { type ExecuteCall, readExecuteCall, writeExecuteCall } from './execute.js';
 import type { FieldReader } from './field-reader.js';
-import { FOLLOW_CALLS } from './follow-codec.js';
+import { FOLLOW_CALLS, writeLagTrailer } from './follow-codec.js';
 import { BULK_CALLS } from './ingest-codec.js';
 import { readKvCall, writeKvCall } from './kv-codec.js';
 import type { KvCall } from './kv.js';
@@ -61,6 +61,7 @@ export function writeRequest(
   }
   writeCall(writer, call);
   if (call.kind === 'report') writeStatusTrailer(writer, call.status, protocol);
+  else if (call.kind === 'survey') writeLagTrailer(writer, call, protocol);
   writer.end();
 }
 

@@ -7,6 +7,7 @@ import type { ByteWriter } from '../../base/bytes/byte-writer.js';
 import { type Codec, int, list, oneOf, optional, struct, text } from '../../base/bytes/schema.js';
 import {
   VERSION_OF_ENCRYPTION,
+  VERSION_OF_LOAD,
   VERSION_OF_SNAPSHOT_STATUS,
   VERSION_OF_STATUS_TRAILER,
 } from '../format.js';
@@ -22,6 +23,7 @@ import type {
   ReportedStatus,
   Sliceable,
   SnapshotStatus,
+  StoreLoad,
   Traffic,
 } from './status.js';
 
@@ -63,6 +65,10 @@ const SNAPSHOTS = list(
     problem: text,
   }),
 );
+
+/** A histogram has 28 buckets today. */
+const BUCKETS = list(int, 64);
+const LOAD = struct<StoreLoad>({ uptimeMs: int, diskBytes: int, reads: BUCKETS, writes: BUCKETS });
 
 /** Ends a message with a list of snapshots, if there is one and the receiver can read it. */
 export function writeSnapshots(
@@ -111,7 +117,7 @@ function writeStatus(writer: ByteWriter, status: ReportedStatus): void {
 /** Ends a message that carries a status. The fields that protocols 4, 7 and 8 added follow all others, if the receiver can read them. */
 export function writeStatusTrailer(
   writer: ByteWriter,
-  { clock, alarms, isEncrypted, snapshots, hasGuessedSizes }: ReportedStatus,
+  { clock, alarms, isEncrypted, snapshots, hasGuessedSizes, load }: ReportedStatus,
   protocol: number,
 ): void {
   const saysEncrypted = isEncrypted === true && protocol >= VERSION_OF_ENCRYPTION;
@@ -121,7 +127,10 @@ export function writeStatusTrailer(
   TRAILER.write(writer, { clock, alarms });
   if (saysEncrypted || hasSnapshots) writer.bool(saysEncrypted);
   writeSnapshots(writer, snapshots, protocol);
-  if (hasSnapshots && hasGuessedSizes === true) writer.bool(true);
+  if (!hasSnapshots) return;
+  const hasLoad = load !== undefined && protocol >= VERSION_OF_LOAD;
+  if (hasLoad || hasGuessedSizes === true) writer.bool(hasGuessedSizes === true);
+  if (hasLoad) LOAD.write(writer, load);
 }
 
 /** Returns the status with the fields of the trailer that ends the message, if there is one. */
@@ -131,7 +140,8 @@ function withTrailer<T extends ReportedStatus>(status: T, reader: ByteReader): T
   const encryption = !reader.isDone && reader.bool() ? { isEncrypted: true } : {};
   const known = { ...status, ...(clock && { clock }), ...(alarms && { alarms }), ...encryption };
   const whole = withSnapshots(known, reader);
-  return !reader.isDone && reader.bool() ? { hasGuessedSizes: true, ...whole } : whole;
+  const sized = !reader.isDone && reader.bool() ? { hasGuessedSizes: true, ...whole } : whole;
+  return reader.isDone ? sized : { load: LOAD.read(reader), ...sized };
 }
 
 function writeRegion(writer: ByteWriter, region: RegionStatus): void {

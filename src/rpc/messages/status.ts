@@ -159,6 +159,20 @@ export interface SnapshotStatus {
   readonly problem: string;
 }
 
+/**
+ * The counters from which PD charts the load of a store. They count from the start of the process, so a lost or repeated report does
+ * no harm.
+ */
+export interface StoreLoad {
+  /** The time that the counters cover, by the store's monotonic clock. */
+  readonly uptimeMs: number;
+  /** The size of the store's tables, value log and Raft log. */
+  readonly diskBytes: number;
+  /** The number of requests in each bucket of a latency histogram (base/time/duration-histogram.ts), without the trailing zeros. */
+  readonly reads: readonly number[];
+  readonly writes: readonly number[];
+}
+
 /** A list that is read in parts. An array is one, and so is a list that decodes its items only when they are read. */
 export interface Sliceable<T> {
   readonly length: number;
@@ -201,4 +215,9 @@ export interface NodeStatus {
    * @internal
    */
   readonly hasGuessedSizes?: boolean | undefined;
+  /**
+   * Present only in a report to PD, and absent in those of older releases.
+   * @internal
+   */
+  readonly load?: StoreLoad | undefined;
 }

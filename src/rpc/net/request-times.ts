@@ -21,6 +21,13 @@ export class RequestTimes {
     );
   }
 
+  /** Returns the number of these calls in each bucket of the latency histogram. */
+  countsOf(kinds: readonly Call['kind'][]): number[] {
+    const counts: number[] = [];
+    for (const kind of kinds) this.#byKind.get(kind)?.addCountsTo(counts);
+    return counts;
+  }
+
   /** The number of failed requests by error code. */
   failures(): Readonly<Record<string, number>> {
     return Object.fromEntries(this.#failures);

@@ -69,11 +69,7 @@ export async function clusterOverview(flags: ClusterFlags): Promise<Overview> {
     },
     space: () =>
       Promise.reject(new NokvError('NOKV_INVALID', 'Cannot run "nokv space" on a cluster')),
-    health: async () => {
-      const survey = await surveyor.examine();
-      const exposedFiles = await summaries.exposedFilesOf(surveyor.admin, survey);
-      return diagnoseCluster({ ...survey, exposedFiles }, flags);
-    },
+    health: async () => diagnoseCluster(await surveyor.examineFully(), flags),
   };
 }
 

@@ -229,6 +229,14 @@ export interface Space {
 /** What `doctor` knows. */
 export interface Health {
   readonly overview: string;
+  /** As in the JSON of `nokv doctor`. */
+  readonly backups?:
+    | {
+        readonly last_full_age_ms: number | null;
+        readonly log_lag_ms: number | null;
+        readonly notice: string | null;
+      }
+    | undefined;
   readonly findings: readonly {
     readonly severity: 'error' | 'warning' | 'note';
     readonly summary: string;

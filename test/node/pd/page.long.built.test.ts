@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { withCluster } from '../../../scripts/lib/cluster.js';
 import { SILENT_LOG } from '../../../src/base/env.js';
 import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
@@ -33,6 +34,7 @@ const NODES: NodesView = {
   nowMs: 10 * DAY_MS,
   windowMs: 60_000,
   lastBackupMs: 9 * DAY_MS,
+  logLagMs: 2000,
   members: [{ ...NODE, isMember: true, isLeader: true }],
   stores: [
     {
@@ -212,7 +214,7 @@ describe.runIf(has('Chromium', executablePath !== undefined))('the page in a bro
       ...['1', 'a:1', '0.5.0', 'expires in 9 d', '0.26 ms / 2 s', '-'],
       ...['2', 'b:1', 'no answer', '-', '-', '-'],
     ]);
-    expect(await textOf('#tiles')).toContain('24 h agolast full backup');
+    expect(await textOf('#tiles')).toContain('24 h agolast full backup2 s lagchange log');
   });
 
   it('lists regions with a problem', async () => {
@@ -225,6 +227,37 @@ describe.runIf(has('Chromium', executablePath !== undefined))('the page in a bro
     // The reports carry no size, which is not the same as 0 B.
     expect(await textOf('#regions tbody tr td:nth-child(6)')).toBe('-');
     expect(await textOf('#regions tbody tr td:last-child')).toBe('store 3 away');
+  });
+
+  it('shows a killed store as a gap in the charts, with the election that follows', async () => {
+    const address = `127.0.0.1:${await freePort()}`;
+    await withCluster({ pdFlags: ['--metrics-addr', address] }, async (cluster) => {
+      await using live = await (browser as Browser).newPage();
+      live.setDefaultTimeout(0);
+      await live.goto(`http://${address}`);
+      await live.locator('#no-backup').waitFor();
+      const lineOf = (id: number) => live.locator(`.diskBytes path[data-store="${id}"]`);
+      const victim = await cluster.busiest(cluster.stores);
+      const { storeId } = victim;
+      await lineOf(storeId).waitFor({ state: 'attached' });
+      expect(await live.locator('#load-note').innerText()).toMatch(
+        /^The history begins at \d\d:\d\d, when PD elected/,
+      );
+      await cluster.end(victim, 'SIGKILL');
+      const row = live.locator('#values tr', { hasText: `store ${storeId}` });
+      await row.getByText('no report').waitFor();
+      expect(await live.locator('.outage').last().textContent()).toBe(`store ${storeId}`);
+      const events = live.locator('#events');
+      await expect
+        .poll(() => live.press('#plot', 'PageUp').then(() => events.textContent()))
+        .toContain(`takes over from store ${storeId}`);
+      expect(await live.locator('.mark.election').count()).toBeGreaterThan(0);
+      cluster.run(victim);
+      // The line begins again after the gap, and does not bridge it.
+      const subpathsOf = async (id: number) => (await lineOf(id).getAttribute('d'))?.match(/M/g);
+      await expect.poll(() => subpathsOf(storeId), { interval: 500 }).toHaveLength(2);
+      expect(await subpathsOf((storeId % 3) + 1)).toHaveLength(1);
+    });
   });
 
   it('is not shown without the secret', async () => {

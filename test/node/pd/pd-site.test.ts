@@ -32,6 +32,46 @@ describe('the cluster page of PD', () => {
     expect(headers?.['content-security-policy']).toContain("default-src 'none'");
   });
 
+  it('shows no key to a user who may not read all keys', async () => {
+    const alarms = [
+      { kind: 'keys-unserved', text: 'no region leader has reported these keys: secret' },
+      { kind: 'disk-slow', text: 'store 1 has a slow disk: 90 ms' },
+    ];
+    const views: Record<string, object> = {
+      cluster: {
+        regions: [
+          [1, '', 'secret', 2],
+          [2, 'secret', '', 3],
+        ],
+        operators: [{ problem: 'at secret' }],
+        snapshots: [{ problem: 'at secret' }],
+        snapshotLines: ['region 1 from store 1 to store 2: failed: at secret'],
+        alarms,
+      },
+      'member-alarms': alarms,
+      findings: [
+        { id: 'keys-unserved', evidence: ['from secret'] },
+        { id: 'no-leader', evidence: ['1 region: 2', 'region 2: it begins at secret'] },
+      ],
+      writes: { starts: ['', 'secret'] },
+    };
+    const jsonOf = (name: string) => Promise.resolve(JSON.stringify(views[name]));
+    const site = new PdSite({ files, isLocalOnly: false, view: jsonOf });
+    const bodyOf = async (name: string, mayRead: boolean) =>
+      (await site.answer(`/api/${name}`, {}, mayRead))?.body ?? '';
+    for (const name of Object.keys(views)) {
+      expect(await bodyOf(name, true)).toBe(await jsonOf(name));
+      expect(await bodyOf(name, false)).not.toContain('secret');
+    }
+    expect(JSON.parse(await bodyOf('cluster', false))).toMatchObject({
+      regions: [
+        [1, '', '(hidden)', 2],
+        [2, '(hidden)', '', 3],
+      ],
+      alarms: [{ text: 'no region leader has reported these keys' }, alarms[1]],
+    });
+  });
+
   it('without a secret answers at a loopback address to names of this machine only', async () => {
     const near = new PdSite({ files, isLocalOnly: true, view });
     const far = new PdSite({ files, isLocalOnly: false, view });

@@ -1,7 +1,7 @@
 /** The overview: the space by collection, the levels, and the findings of the doctor. Each card loads on its own. */
 import type { ComponentChildren, JSX } from 'preact';
 import { useState } from 'preact/hooks';
-import { bytesText, countText } from '../../../pd/ui/format.js';
+import { backupTexts, bytesText, countText } from '../../../pd/ui/format.js';
 import type { Health, PlaceSize, Space, Status, Storage } from '../../shared/messages.js';
 import { Button, Icon, Notice, ProblemNotice } from '../controls.js';
 import { type Loaded, useCall, useCounter } from '../hooks.js';
@@ -30,6 +30,7 @@ export function OverviewPage({ status, menu }: OverviewProps): JSX.Element {
           sizes={sizes.value}
           storage={storage.value}
           space={space.value}
+          backups={health.value?.backups}
           isWorkdir={isWorkdir}
         />
         <Card
@@ -109,9 +110,11 @@ function Tiles(props: {
   readonly sizes: readonly PlaceSize[] | undefined;
   readonly storage: Storage | undefined;
   readonly space: Space | undefined;
+  readonly backups: Health['backups'];
   readonly isWorkdir: boolean;
 }): JSX.Element {
-  const { sizes, storage, space } = props;
+  const { sizes, storage, space, backups } = props;
+  const texts = backups && backupTexts(backups.last_full_age_ms, backups.log_lag_ms);
   const rows = sizes?.reduce((sum, one) => sum + one.rows, 0);
   const free = storage?.freeBytes ?? undefined;
   const tiles: (readonly [string, string | undefined])[] = [
@@ -123,6 +126,8 @@ function Tiles(props: {
     props.isWorkdir
       ? ['Free', free === undefined ? undefined : bytesText(free)]
       : ['Regions', storage?.cluster && countText(storage.cluster.regions)],
+    ['Last full backup', texts?.full],
+    ['Change log', texts?.log],
   ];
   return (
     <dl class="tiles">
@@ -177,6 +182,9 @@ function Findings({
     <div class="findings">
       {health.findings.length === 0 && (
         <Notice tone="good" title="The doctor has found nothing wrong" />
+      )}
+      {typeof health.backups?.notice === 'string' && (
+        <Notice tone="warning">{health.backups.notice}</Notice>
       )}
       {health.findings.map(({ severity, summary, evidence, advice, commands }) => (
         <Notice tone={TONES[severity]} title={summary}>
