@@ -30,7 +30,12 @@ class Host {
 
   loseVolume(workdir: string): void {
     const { fs } = this.env;
-    for (const name of fs.list(workdir)) fs.remove(`${workdir}/${name}`);
+    for (const path of fs.list(workdir).map((name) => `${workdir}/${name}`)) {
+      if (fs.stat(path)?.isDirectory === true) {
+        this.loseVolume(path);
+        fs.removeDirectory(path);
+      } else fs.remove(path);
+    }
   }
 
   /** Turns the records into those of an older build, or gives them the identity from before an older build changed it. */

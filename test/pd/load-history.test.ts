@@ -61,6 +61,14 @@ describe('the history of the load', () => {
     ]);
   });
 
+  it('does not take a delayed report for a restart', async () => {
+    const recorder = new Recorder();
+    for (const uptimeMs of [61_000, 60_000, 62_000])
+      recorder.report({ load: { uptimeMs, diskBytes: 0, reads: [uptimeMs], writes: [] } });
+    recorder.ms += SLOT_MS;
+    expect(await recorder.view()).toMatchObject({ events: [], stores: [{ requests: [1000] }] });
+  });
+
   it('computes the latency of each slot from its own requests', async () => {
     const recorder = new Recorder();
     for (const reads of [[], inBucket(10, 17), [1e6, ...inBucket(10, 16)]]) {

@@ -47,7 +47,7 @@ export class LoadHistory {
     const store = this.#historyOf(storeId);
     if (store === undefined) return;
     // A quick restart leaves no gap in the charts, so it gets a mark.
-    if (store.showsRestart(load)) this.#mark('alarm', `store ${storeId} has restarted`, slot);
+    if (store.showsRestart(slot, load)) this.#mark('alarm', `store ${storeId} has restarted`, slot);
     store.record(slot, load, totals);
     const names = new Set<string>();
     for (const { kind, regionId, ageMs } of alarms) {

@@ -36,16 +36,17 @@ export class StoreHistory {
     this.firstSlot = this.lastSlot = slot;
   }
 
-  /** True if the counters of a report do not continue those of the last one. */
-  showsRestart(load: StoreLoad | undefined): boolean {
-    return load !== undefined && this.#last !== undefined && !continues(load, this.#last);
+  /** True if the store has started since its last report. A report that a later one has overtaken also has lower counters. */
+  showsRestart(slot: number, load: StoreLoad | undefined): boolean {
+    if (load === undefined || this.#last === undefined || continues(load, this.#last)) return false;
+    return load.uptimeMs < (slot + 1 - this.lastSlot) * SLOT_MS;
   }
 
   /** Updates the values of a slot with a report. Slots must not decrease from call to call. */
   record(slot: number, load: StoreLoad | undefined, totals: ReplicaTotals): void {
     // After a silence, the counters have grown at unknown times, so the first report only sets the base.
     if (slot !== this.lastSlot) this.#base = slot === this.lastSlot + 1 ? this.#last : undefined;
-    if (load === undefined || this.showsRestart(load)) this.#base = undefined;
+    if (load === undefined || !continues(load, this.#last ?? load)) this.#base = undefined;
     this.#base ??= load;
     this.#last = load;
     this.lastSlot = slot;
@@ -94,7 +95,7 @@ const difference = (now: readonly number[], before: readonly number[]): number[]
 
 const sumOf = (counts: readonly number[]): number => counts.reduce((sum, one) => sum + one, 0);
 
-/** Returns the 99th percentile, or NaN without samples. Like Prometheus, it interpolates within the bucket, so that a chart has no steps. */
+/** Returns the 99th percentile, or NaN without samples. It interpolates within the bucket, as Prometheus does. */
 function p99MsOf(counts: readonly number[]): number {
   let rank = 0.99 * sumOf(counts);
   for (const [bucket, count] of counts.entries()) {

@@ -49,6 +49,8 @@ export class LoadCharts {
   show(view: LoadView): void {
     const axis = new TimeAxis(view, Date.now());
     this.#shown = { view, axis };
+    // The labels of the axis depend on its width, which a hidden element does not have.
+    byId('load-body', HTMLElement).hidden = false;
     const outages = outagesOf(view);
     const bars = outages.map(({ from, to, label }) => {
       return axis.place(element('div', 'outage', label), from, to);
@@ -72,7 +74,6 @@ export class LoadCharts {
     );
     byId('load-times', HTMLElement).replaceChildren(...axis.labels(this.#overlay.clientWidth));
     byId('load-note', HTMLElement).textContent = noteOf(view, axis);
-    byId('load-body', HTMLElement).hidden = false;
     this.#showSlot();
     this.#highlight();
   }

@@ -78,7 +78,7 @@ export class Tiles {
     const count = regions.length + (unlisted?.regions ?? 0);
     const listed = unlisted === undefined ? '' : `, ${countText(regions.length)} listed`;
     this.#regions.show(countText(count), count === 1 ? 'region' : `regions${listed}`);
-    this.#bytes.show(sum('bytes'), 'of data, each copy (estimated)');
+    this.#bytes.show(sum('bytes'), 'per copy, estimated');
     this.#writes.show(sum('writes'), 'rows written a second');
     this.#reads.show(sum('reads'), 'rows read a second');
     this.#bad.show(

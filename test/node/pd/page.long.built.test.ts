@@ -243,6 +243,7 @@ describe.runIf(has('Chromium', executablePath !== undefined))('the page in a bro
       expect(await live.locator('#load-note').innerText()).toMatch(
         /^The history begins at \d\d:\d\d, when PD elected/,
       );
+      expect(await live.locator('#load-times span').count()).toBeGreaterThan(3);
       await cluster.end(victim, 'SIGKILL');
       const row = live.locator('#values tr', { hasText: `store ${storeId}` });
       await row.getByText('no report').waitFor();
