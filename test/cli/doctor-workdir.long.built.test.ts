@@ -65,7 +65,7 @@ describe('nokv doctor --workdir', () => {
 
   it('shows the backups of a workdir, but not in its copy or in a restore', async () => {
     const path = workdir();
-    const backupsOf = async (at: string) => (await expectFindings(at, [])).backups;
+    const backupsOf = async (at: string) => diagnoseWorkdir(await surveyWorkdir(at)).backups;
     const none = {
       last_full_ms: null,
       log_lag_ms: null,

@@ -53,7 +53,10 @@ export class LoadCharts {
     byId('load-body', HTMLElement).hidden = false;
     const outages = outagesOf(view);
     const bars = outages.map(({ from, to, label }) => {
-      return axis.place(element('div', 'outage', label), from, to);
+      const bar = element('div', 'outage', element('span', '', label));
+      // The bar of a short outage is too narrow for its label.
+      bar.title = label;
+      return axis.place(bar, from, to);
     });
     byId('rows', HTMLElement).replaceChildren(
       ...LANES.map(([kind, title]) => rowOf('lane', title, '', marksOf(kind, view, axis))),

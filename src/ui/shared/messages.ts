@@ -229,7 +229,7 @@ export interface Space {
 /** What `doctor` knows. */
 export interface Health {
   readonly overview: string;
-  /** As in the JSON of `nokv doctor`. */
+  /** The fields are those in the JSON of `nokv doctor`. */
   readonly backups?:
     | {
         readonly last_full_age_ms: number | null;

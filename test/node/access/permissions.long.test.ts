@@ -282,7 +282,8 @@ describe('an HTTP route', () => {
     authenticator.throttle.waitMs = () => 0;
     authenticator.awaitCatalog = () => Promise.resolve(!isUnknown);
     const files = { html: '', style: '', script: '' };
-    const site = new PdSite({ files, isLocalOnly: false, view: () => Promise.resolve('{}') });
+    const json = JSON.stringify({ regions: [[1, '', 'session:1']], operators: [] });
+    const site = new PdSite({ files, isLocalOnly: false, view: () => Promise.resolve(json) });
     const gate = gateOf({ authenticator }, secret, node);
     const stats = () => ({ hot: { read_keys: [{ key: 'session:1', count: 9 }] } });
     const source = { stats, health: () => '', gate, ...(node === 'pd' && { site }) };
@@ -316,6 +317,17 @@ describe('an HTTP route', () => {
       }
     },
   );
+
+  it('names the bounds of regions only to a caller who may read all keys', async () => {
+    expect(await (await serve('pd', EMPTY_CATALOG))('/api/cluster', 'session:1')).toEqual(PEERS);
+    const passedBy = await serve('pd', world.catalogs[0]!);
+    expect(await passedBy('/api/cluster', 'session:1')).toEqual(
+      EVERYBODY.filter((name) => ADMINS.includes(name)),
+    );
+    expect(await passedBy('/api/cluster', '(hidden)')).toEqual(
+      EVERYBODY.filter((name) => MONITORS.includes(name) && !ADMINS.includes(name)),
+    );
+  });
 
   it('names a hot key only to a caller who may read all keys', async () => {
     expect(await (await serve('store', EMPTY_CATALOG))('/debug/vars', 'session:1')).toEqual(PEERS);

@@ -248,10 +248,15 @@ describe.runIf(has('Chromium', executablePath !== undefined))('the page in a bro
       const row = live.locator('#values tr', { hasText: `store ${storeId}` });
       await row.getByText('no report').waitFor();
       expect(await live.locator('.outage').last().textContent()).toBe(`store ${storeId}`);
-      const events = live.locator('#events');
-      await expect
-        .poll(() => live.press('#plot', 'PageUp').then(() => events.textContent()))
-        .toContain(`takes over from store ${storeId}`);
+      const recentEvents = async (): Promise<string> => {
+        let texts = '';
+        for (const key of ['End', 'PageUp', 'PageUp']) {
+          await live.press('#plot', key);
+          texts += await live.locator('#events').innerText();
+        }
+        return texts;
+      };
+      await expect.poll(recentEvents).toContain(`takes over from store ${storeId}`);
       expect(await live.locator('.mark.election').count()).toBeGreaterThan(0);
       cluster.run(victim);
       // The line begins again after the gap, and does not bridge it.
