@@ -181,21 +181,6 @@ describe.runIf(has('Chromium', executablePath !== undefined))('nokv ui', () => {
         .innerText(),
     ).toMatch(/orders\s+130\s/);
     await page.getByRole('region', { name: 'Space on disk' }).getByText('WAL').waitFor();
-    await sees(page, 'No full backup is recorded');
-    const to = join(temporaryDirectory(), 'backups');
-    await outputOf([
-      'backup',
-      'create',
-      '-w',
-      workdir,
-      '--to',
-      to,
-      '--encryption-key-file',
-      keyFile,
-    ]);
-    await click(page, 'Reload');
-    await page.locator('.tiles dd', { hasText: / ago$/ }).waitFor();
-    expect(await page.getByText('No full backup is recorded').count()).toBe(0);
   });
 
   it('finds and fixes a row on a secured cluster, with the permissions of its user', async () => {
@@ -357,6 +342,19 @@ describe.runIf(has('Chromium', executablePath !== undefined))('nokv ui', () => {
     await page.getByRole('link', { name: 'Overview' }).click();
     await sees(page, 'The doctor has found nothing wrong');
     await page.getByRole('region', { name: 'Space on disk' }).getByText('WAL').waitFor();
+    await sees(page, 'No full backup is recorded');
+    const backup = [
+      'backup',
+      'create',
+      '-w',
+      workdir,
+      '--to',
+      join(temporaryDirectory(), 'backups'),
+    ];
+    outputOf(nokv([...backup, '--encryption-key-file', keyFile]));
+    await click(page, 'Reload');
+    await page.locator('.tiles dd', { hasText: / ago$/ }).waitFor();
+    expect(await page.getByText('No full backup is recorded').count()).toBe(0);
   });
 
   it('saves only what the user has reviewed, and keeps the expiry of a row that was deleted meanwhile', async () => {
