@@ -299,6 +299,19 @@ describe.runIf(hasChromium())('nokv ui', () => {
     await page.getByRole('link', { name: 'Overview' }).click();
     await sees(page, 'The doctor has found nothing wrong');
     await page.getByRole('region', { name: 'Space on disk' }).getByText('WAL').waitFor();
+    await sees(page, 'No full backup is recorded');
+    const backup = [
+      'backup',
+      'create',
+      '-w',
+      workdir,
+      '--to',
+      join(temporaryDirectory(), 'backups'),
+    ];
+    outputOf(nokv([...backup, '--encryption-key-file', keyFile]));
+    await click(page, 'Reload');
+    await page.locator('.tiles dd', { hasText: / ago$/ }).waitFor();
+    expect(await page.getByText('No full backup is recorded').count()).toBe(0);
   });
 
   it('saves only what the user has reviewed, and keeps the expiry of a row that was deleted meanwhile', async () => {
