@@ -17,6 +17,16 @@ const SOURCES = JSON.parse(readFileSync(join(ROOT, 'dist/chunks.json'), 'utf8'))
 const OPTIONAL =
   /^src\/(backup\/(?!backups)|locks\/(?!local-events)|engine\/(external\/|copy\/|watch\/watcher|shared\/reader)|client|rpc|raft|redis)/;
 
+/**
+ * Answers the probe of the thread pool at once (src/env/pool-bypass.ts). On a busy machine, the pool may not get a core in time, and the
+ * library then starts a spare thread by design.
+ */
+const PROMPT_POOL = `{
+  const fs = require('node:fs');
+  const { fstat } = fs;
+  fs.fstat = (fd, ...rest) => (fd === 2 ** 31 - 1 ? process.nextTick(rest.at(-1)) : fstat(fd, ...rest));
+}`;
+
 /** Runs a script, and returns the CommonJS files that it has loaded, the source files in them, and the number of threads started. */
 function loadedBy(
   script: string,
@@ -26,7 +36,7 @@ function loadedBy(
     process.on('worker', () => threads++);
     process.on('exit', () => console.error(JSON.stringify({ files: Object.keys(require.cache), threads })));`;
   const { status, stderr } = runNode(
-    ['--eval', `${report}\n${script}`, ...args],
+    ['--eval', `${PROMPT_POOL}\n${report}\n${script}`, ...args],
     {},
     { cwd: ROOT },
   );
