@@ -27,6 +27,7 @@ import { bootstrapPd } from '../node/pd/bootstrap-pd.js';
 import { readPdConfig } from '../node/pd/pd-config.js';
 import { bootstrapStore } from '../node/store/bootstrap-store.js';
 import { readStoreConfig } from '../node/store/store-config.js';
+import { replayRaftLog } from '../raft/log/log-replay.js';
 import { hostOf } from '../rpc/address.js';
 import { pdMemberOf } from '../rpc/pd-region.js';
 import { completeTopology, mustBeLocal } from './complete-topology.js';
@@ -42,10 +43,10 @@ import {
 import { HOME_LOCK_NAME } from './home-lock.js';
 import { type KnownNode, knownNodes } from './known-nodes.js';
 import { NodeProcess } from './node-process.js';
-import { wasStarted } from './remove-home.js';
+import { keptWorkdirs, wasStarted } from './remove-home.js';
 import { removeText, writeText } from './text-file.js';
 
-const { fs } = createNodeEnv();
+const { fs, host } = createNodeEnv();
 
 /**
  * Checks the file before the home folder is touched. Returns the step that creates the playground unless it exists, which the caller runs
@@ -109,6 +110,9 @@ function isCreated(home: string, source: TopologySource): boolean {
   const changes = changesBetween(readOrigin(home)?.settings ?? {}, settingsOf(source.topology));
   if (changes === '') return true;
   const where = `--home ${shellWord(home)}`;
+  const kept = keptWorkdirs(fs, home, nodes).map((workdir) => shellWord(workdir));
+  const andMove =
+    kept.length === 0 ? '' : `, and move aside the workdirs that it keeps: ${kept.join(' ')}`;
   throw new NokvError(
     'NOKV_INVALID',
     `${source.file} has changed since the cluster in ${home} was created: ${changes}`,
@@ -116,7 +120,7 @@ function isCreated(home: string, source: TopologySource): boolean {
       hint:
         `To keep the data, undo the change, or run "nokv cluster up ${where}" without --config. ` +
         `To change an address, stop the cluster and edit ${completed}. ` +
-        `To start over without the data, run "nokv cluster down --yes ${where}"`,
+        `To start over without the data, run "nokv cluster down --yes ${where}"${andMove}`,
       details: { file: source.file, home },
     },
   );
@@ -143,24 +147,28 @@ async function create(
   mustNotHoldFile(home, nodes, source);
   const isResumed = before !== undefined && changesBetween(before.settings, settings) === '';
   const initialized = isResumed ? { ...before.initialized } : {};
-  const empty = workdirsToInitialize(
+  const due = workdirsToInitialize(
     nodes,
     initialized,
     isResumed ? {} : (before?.initialized ?? {}),
   );
   await mustHaveFreePorts(topology, source);
-  if (empty.length === 0)
+  if (due.length === 0)
     report?.('info', 'the workdirs already hold a cluster, which keeps its data and its regions');
 
   const completed = fs.join(home, COMPLETED_NAME);
   const draft = `${completed}.new`;
-  const origin = { nodes: nodes.map(({ name }) => name), settings, initialized };
+  const created = (before?.created ?? []).filter((workdir) => !isEmptyWorkdir(workdir));
+  const origin = { nodes: nodes.map(({ name }) => name), settings, created, initialized };
   removeText(completed);
   writeOrigin(home, origin);
   removeText(draft);
   writeTopology(draft, topology);
-  for (const node of empty) {
+  for (const node of due) {
     signal.throwIfAborted();
+    if (!created.includes(node.workdir)) created.push(node.workdir);
+    initialized[node.workdir] = '';
+    writeOrigin(home, origin);
     await initialize(node, draft);
     initialized[node.workdir] = raftFilesOf(node);
     writeOrigin(home, origin);
@@ -185,6 +193,17 @@ function raftFilesOf({ workdir }: KnownNode): string {
   return fs.stat(directory) === undefined ? '' : [...fs.list(directory)].sort().join(' ');
 }
 
+/** True if an interrupted creation has recorded the workdir, and its node has not taken part in a cluster since. */
+function isUnserved(node: KnownNode, recorded: Origin['initialized']): boolean {
+  const files = recorded[node.workdir];
+  if (files !== '') return files === raftFilesOf(node);
+  // The creation ended before it could record the files, so the proof is a log without a term, a vote or an entry.
+  const directory = fs.join(node.workdir, RAFT_DIRECTORY);
+  return (
+    replayRaftLog(fs, directory, { bootId: host.bootId, synced: undefined }).regions.length === 0
+  );
+}
+
 /**
  * Returns no node if all workdirs hold data. `resumed` has the workdirs that an interrupted creation has initialized from the same
  * settings, and `stale` those that it has initialized from other settings.
@@ -197,8 +216,10 @@ function workdirsToInitialize(
 ): readonly KnownNode[] {
   const empty = nodes.filter(({ workdir }) => isEmptyWorkdir(workdir));
   const filled = nodes.filter((node) => !empty.includes(node));
-  if (filled.every((node) => resumed[node.workdir] === raftFilesOf(node))) return empty;
-  const unfinished = filled.some((node) => stale[node.workdir] === raftFilesOf(node));
+  // A half-initialized workdir comes first, so that no other is touched if that one turns out to be damaged.
+  if (filled.every((node) => isUnserved(node, resumed)))
+    return [...filled.filter(({ workdir }) => resumed[workdir] === ''), ...empty];
+  const unfinished = filled.some((node) => isUnserved(node, stale));
   if (empty.length === 0 && !unfinished) return [];
   const namesOf = (some: readonly KnownNode[]): string => some.map(({ name }) => name).join(', ');
   const reason = unfinished

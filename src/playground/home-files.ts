@@ -23,7 +23,12 @@ export interface Origin {
   readonly nodes: readonly string[];
   /** What the user's file said at the creation (file-changes.ts). */
   readonly settings: Readonly<Record<string, string>>;
-  /** The workdirs that an unfinished creation has initialized, each with the names of its Raft log's files at that time. */
+  /** The workdirs that were empty until the playground initialized them. It deletes no other workdir. */
+  readonly created: readonly string[];
+  /**
+   * The workdirs that an unfinished creation has initialized, each with the names of its Raft log's files at that time. The value is ''
+   * during the initialization.
+   */
   readonly initialized: Readonly<Record<string, string>>;
 }
 
@@ -53,9 +58,15 @@ export function readOrigin(home: string): Origin | undefined {
     });
   const found = readObjectFile(fs, path, malformed);
   if (found === undefined) return undefined;
-  const { nodes, settings, initialized } = found;
+  const { nodes, settings, created, initialized } = found;
   const isObject = (value: unknown): boolean => typeof value === 'object' && value !== null;
-  if (!Array.isArray(nodes) || !isObject(settings) || !isObject(initialized)) throw malformed();
+  if (
+    !Array.isArray(nodes) ||
+    !Array.isArray(created) ||
+    !isObject(settings) ||
+    !isObject(initialized)
+  )
+    throw malformed();
   return found as unknown as Origin;
 }
 

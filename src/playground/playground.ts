@@ -119,12 +119,10 @@ export class Playground {
     return this.file === fs.join(this.home, COMPLETED_NAME);
   }
 
-  /** The existing workdirs outside the home folder, which `down` keeps. */
-  get outsideWorkdirs(): readonly string[] {
-    const all = this.#known.filter(
-      ({ workdir }) => workdir !== '' && !isInside(this.home, workdir),
-    );
-    return all
+  /** The workdirs that exist. After `down`, these are the ones that it has kept. */
+  get existingWorkdirs(): readonly string[] {
+    return this.#known
+      .filter(({ workdir }) => workdir !== '')
       .map(({ workdir }) => pathSeenFrom(this.home, workdir))
       .filter((path) => fs.stat(path) !== undefined);
   }

@@ -6,9 +6,15 @@ import type { Fs } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { isStrayName } from '../base/files/stray-names.js';
 import { TOPOLOGY_NAME } from '../config/topology-file.js';
-import { removeIfEmpty, removeTree, removeTreeInside } from '../env/node-processes.js';
+import {
+  isInside,
+  pathSeenFrom,
+  removeIfEmpty,
+  removeTree,
+  removeTreeInside,
+} from '../env/node-processes.js';
 import { CACHE_FILE_NAME } from './cache-file.js';
-import { COMPLETED_NAME, ORIGIN_NAME, writeOrigin } from './home-files.js';
+import { COMPLETED_NAME, ORIGIN_NAME, readOrigin, writeOrigin } from './home-files.js';
 import { HOME_LOCK_NAME } from './home-lock.js';
 
 interface HomeNode {
@@ -29,11 +35,17 @@ export function wasStarted(fs: Fs, home: string, { name }: Pick<HomeNode, 'name'
   return ['log', 'member'].some((file) => fs.stat(fs.join(home, name, file))?.isFile === true);
 }
 
-/** @throws NokvError NOKV_INVALID if the folder holds other files, and no playground has started a node in it */
+/**
+ * If no node has been started, the topology file counts as the playground's own only if it is alone and has the playground's layout.
+ * @throws NokvError NOKV_INVALID otherwise
+ */
 export function mustBeHome(fs: Fs, home: string, nodes: readonly HomeNode[]): void {
   const isOwn = (name: string): boolean =>
     FILES.includes(name) || name === HOME_LOCK_NAME || isStrayName(name);
-  if (nodes.some((node) => wasStarted(fs, home, node)) || fs.list(home).every(isOwn)) return;
+  const hasOwnLayout = ({ name, workdir }: HomeNode): boolean =>
+    pathSeenFrom(home, workdir) === fs.join(home, name, 'data');
+  if (nodes.some((node) => wasStarted(fs, home, node))) return;
+  if (nodes.every(hasOwnLayout) && fs.list(home).every(isOwn)) return;
   const message = `Cannot delete ${home}: "nokv cluster up" has started no node there`;
   throw new NokvError('NOKV_INVALID', message, {
     hint: 'Name the folder of a local cluster with --home',
@@ -41,13 +53,23 @@ export function mustBeHome(fs: Fs, home: string, nodes: readonly HomeNode[]): vo
   });
 }
 
+/** Returns the workdirs that `removeCluster` keeps: those outside the folder, and those that already held data at `cluster up --config`. */
+export function keptWorkdirs(fs: Fs, home: string, nodes: readonly HomeNode[]): readonly string[] {
+  const isFromFile = fs.stat(fs.join(home, COMPLETED_NAME)) !== undefined;
+  const created = isFromFile ? (readOrigin(home)?.created ?? []) : undefined;
+  return nodes
+    .map(({ workdir }) => workdir)
+    .filter((workdir) => !isInside(home, workdir) || created?.includes(workdir) === false);
+}
+
 /**
- * Deletes the files of the playground. A workdir outside the folder stays. The caller holds the lock of the folder, and has stopped the
+ * Deletes the files of the playground, except `keptWorkdirs`. The caller holds the lock of the folder, and has stopped the
  * nodes.
  */
 export function removeCluster(fs: Fs, home: string, nodes: readonly HomeNode[]): void {
+  const kept = keptWorkdirs(fs, home, nodes);
   for (const { name, workdir } of nodes.filter((node) => wasStarted(fs, home, node))) {
-    removeTreeInside(home, workdir);
+    if (!kept.includes(workdir)) removeTreeInside(home, workdir);
     removeTree(fs.join(home, name));
   }
   const has = (name: string): boolean => fs.stat(fs.join(home, name)) !== undefined;
@@ -55,7 +77,7 @@ export function removeCluster(fs: Fs, home: string, nodes: readonly HomeNode[]):
   if (has(COMPLETED_NAME)) {
     // A raft_config.json is the user's here. The origin file stays beside it, or the next command would take it for a playground's own.
     const isOriginKept = has(TOPOLOGY_NAME);
-    if (isOriginKept) writeOrigin(home, { nodes: [], settings: {}, initialized: {} });
+    if (isOriginKept) writeOrigin(home, { nodes: [], settings: {}, created: [], initialized: {} });
     files = withDrafts([CACHE_FILE_NAME, ...(isOriginKept ? [] : [ORIGIN_NAME]), COMPLETED_NAME]);
   }
   for (const name of files) removeTree(fs.join(home, name));

@@ -54,3 +54,9 @@ it('refuses a project that only has a topology file of "nokv config init"', asyn
   await expect(Playground.open(home).down(0)).rejects.toMatchObject({ code: 'NOKV_INVALID' });
   expect(readdirSync(home).sort()).toEqual(['index.js', 'nokv-store-1', TOPOLOGY_NAME]);
 });
+
+it('deletes a cluster of its own that has not started a node yet', async () => {
+  const home = homeWith('./node-{id}/data', []);
+  await Playground.open(home).down(0);
+  expect(existsSync(home)).toBe(false);
+});

@@ -5,9 +5,14 @@ import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
 import { readTopologySource } from '../../src/config/topology-file.js';
+import { createNodeEnv } from '../../src/env/node-env.js';
+import { bootstrapPd } from '../../src/node/pd/bootstrap-pd.js';
+import { readPdConfig } from '../../src/node/pd/pd-config.js';
 import { bootstrapStore } from '../../src/node/store/bootstrap-store.js';
 import { readStoreConfig } from '../../src/node/store/store-config.js';
 import { Playground } from '../../src/playground/playground.js';
+import { HardState } from '../../src/raft/core/index.js';
+import { RaftLog } from '../../src/raft/log/raft-log.js';
 import { goForm } from '../config/go-form.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { freePorts } from '../ports.js';
@@ -81,6 +86,80 @@ it('does not go on if a workdir has been opened since the interruption', async (
   await bootstrapStore(1, readStoreConfig(file, 1, 'host', undefined, { pd: ['a:1'] }));
   await expect(up()).rejects.toThrow('there is data for node-1, but none for node-2, pd');
   expect(existsSync(join(root, 'store-2'))).toBe(false);
+});
+
+/** Ends the first `up` inside the initialization of store 1, after `partly` has run. */
+async function killedUp(partly: typeof bootstrapStore): Promise<void> {
+  vi.mocked(bootstrapStore).mockImplementationOnce(async (...args) => {
+    await partly(...args);
+    throw new Error('killed');
+  });
+  await expect(up()).rejects.toThrow('killed');
+}
+
+it('finishes a workdir that has only its mode file', async () => {
+  await killedUp(async (storeId, place) => {
+    await bootstrapStore(storeId, place);
+    const { workdir } = place;
+    for (const name of readdirSync(workdir))
+      if (name !== 'MODE.json') rmSync(join(workdir, name), { recursive: true });
+  });
+  const nodes = (await up()).nodes();
+  expect(nodes.filter(({ workdir }) => existsSync(join(workdir, 'raft')))).toHaveLength(3);
+});
+
+it('goes on if it was killed before it could record a workdir', async () => {
+  await killedUp(bootstrapStore);
+  await up();
+  expect(existsSync(join(home, 'node-2', 'data', 'MODE.json'))).toBe(true);
+});
+
+it('does not go on if the unfinished workdir has voted in its first segment', async () => {
+  await killedUp(async (storeId, place) => {
+    await bootstrapStore(storeId, place);
+    rmSync(join(place.workdir, 'raft'), { recursive: true });
+    const log = await RaftLog.open(createNodeEnv(), place.workdir, undefined);
+    log.append(1, [], new HardState(7, 2, 0));
+    log.write();
+    log.close();
+  });
+  await expect(up()).rejects.toThrow('there is data for node-1, but none for node-2, pd');
+});
+
+it('keeps the workdirs that it has not initialized, also in the home folder', async () => {
+  home = root;
+  write({ ...outside(), pd: { addr: `127.0.0.1:${ports[2]}`, work_dir: join(root, 'members') } });
+  for (const id of [1, 2]) await bootstrapStore(id, readStoreConfig(file, id, 'host'));
+  await bootstrapPd(1, readPdConfig(file, 1, 'host', undefined));
+  const cluster = await up();
+  await cluster.down(0);
+  const workdirs = ['store-1', 'store-2', 'members'].map((name) => join(root, name));
+  expect(workdirs.filter((workdir) => existsSync(join(workdir, 'MODE.json')))).toEqual(workdirs);
+  expect(cluster.existingWorkdirs).toEqual(workdirs);
+});
+
+it('deletes the workdirs that it has initialized in the home folder, also across an interruption', async () => {
+  home = root;
+  write(outside());
+  await interruptedUp();
+  expect(await (await up()).down(0)).toEqual(['nokv-origin.json', 'raft_config.json']);
+});
+
+it('does not delete a file in the home folder after it has refused that file', async () => {
+  home = root;
+  write({ cluster_id: 'shop', pd: { addr: 'pd.invalid:1' } });
+  await expect(up()).rejects.toThrow('is not a loopback address');
+  await expect(Playground.open(home).down(0)).rejects.toThrow('has started no node there');
+  expect(existsSync(file)).toBe(true);
+});
+
+it('names the workdirs that "cluster down" would keep when it advises to start over', async () => {
+  write(outside());
+  await up();
+  write({ ...outside(), region_size: '8MiB' });
+  await expect(up()).rejects.toMatchObject({
+    hint: expect.stringContaining(join(root, 'store-2')),
+  });
 });
 
 it('keeps the workdirs outside the home folder, and uses them again only if none is empty', async () => {

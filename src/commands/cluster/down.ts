@@ -8,7 +8,7 @@ const GRACE_MS = 5000;
 export default class ClusterDown extends InspectingCommand<typeof ClusterDown> {
   static override summary = 'Stop a local cluster and delete all its data.';
   static override description =
-    'Workdirs outside --home are kept, and so is the file of `cluster up --config`.';
+    'Workdirs outside --home are kept. So are the file of `cluster up --config`, and the workdirs that already held data at that time.';
   static override examples = [
     '<%= config.bin %> cluster down --yes',
     '<%= config.bin %> cluster down --yes --home ./five',
@@ -31,9 +31,13 @@ export default class ClusterDown extends InspectingCommand<typeof ClusterDown> {
     }
     const kept = await cluster.down(GRACE_MS);
     if (kept.length > 0) this.caution(`${cluster.home} still holds ${kept.join(', ')}`);
-    const outside = cluster.isFromFile ? cluster.outsideWorkdirs : [];
-    if (outside.length > 0)
-      this.caution(`the workdirs outside --home are kept: ${outside.join(', ')}`);
+    const workdirs = cluster.isFromFile ? cluster.existingWorkdirs : [];
+    if (workdirs.length > 0) {
+      this.caution(
+        `the workdirs that lie outside --home or are older than the cluster are kept: ${workdirs.join(', ')}`,
+      );
+      this.note('a new cluster from the same file needs empty workdirs, so move these aside first');
+    }
     await this.text(`deleted ${kept.length > 0 ? 'the cluster in ' : ''}${cluster.home}`);
     return { deleted: cluster.home };
   }
