@@ -295,7 +295,15 @@ export class Playground {
     return withHomeLock(this.home, () => this.#startAll(name));
   }
 
+  /** The first start uses --init. If the user's nodes have already run elsewhere, an empty workdir among them may be a lost disk. */
+  #mustNotBePartlyEmpty(): void {
+    if (this.isFromFile || this.#known.some((node) => wasStarted(fs, this.home, node))) return;
+    const filled = this.existingWorkdirs.filter((workdir) => hasDatabase(fs, workdir));
+    if (filled.length > 0 && filled.length < this.#known.length) throw usersFileError(this.home);
+  }
+
   #startAll(name?: string): readonly string[] {
+    this.#mustNotBePartlyEmpty();
     const due = this.#named(name).filter(({ state }) => state !== 'running');
     for (const node of due) {
       this.#started.set(node.name, fs.stat(this.logFile(node.name))?.bytes ?? 0);

@@ -236,3 +236,15 @@ it('refuses the address of another machine, and narrows a wildcard', async () =>
   write({ pd: { addr: `127.0.0.1:${ports[2]}`, listen_addr: `0.0.0.0:${ports[2]}` } });
   expect((await up()).topology.pd?.listen_addr).toBe(`127.0.0.1:${ports[2]}`);
 });
+
+it('does not initialize an emptied store when the folder of the file is used as --home without --config', async () => {
+  write({ ...outside(), cluster_id: 'shop' });
+  await up();
+  rmSync(join(root, 'store-2'), { recursive: true });
+  home = root;
+  await expect(plainUp()).rejects.toThrow('No cluster has been created');
+  await expect(Playground.open(home).start('node-2')).rejects.toThrow(
+    'No cluster has been created',
+  );
+  expect(spawned.flat()).not.toContain('--init');
+});
