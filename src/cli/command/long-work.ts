@@ -94,7 +94,7 @@ const LONG_WORK: Readonly<Record<string, LongWork>> = {
   'raft:dump': reading('Reading the Raft log'),
   'recover:apply': {
     label: 'Recovering',
-    hint: `The finished steps are kept. ${AGAIN} with the same plan. Until it has finished, indexes in the rebuilt ranges may give wrong results`,
+    hint: `The finished steps are kept. ${AGAIN} with the same plan. Until it finishes, the indexes of its ranges may be wrong`,
   },
   'redis:import': {
     label: 'Importing',
