@@ -9,7 +9,7 @@ import {
   publishBuildSteps,
   restoreIntoDirectory,
 } from '../backup/restore/restore-directory.js';
-import { joinAncestors, notedDatabase, type Origin, OriginNote } from '../backup/log/origin.js';
+import { joinAncestors, notedDatabase, type Origin, OriginNote } from '../backup/history/origin.js';
 import type { Core } from '../engine/core.js';
 import { Db } from '../engine/db.js';
 import { REDIS_EMPTY_KEY } from '../engine/digest/empty-key.js';

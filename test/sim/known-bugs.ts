@@ -477,7 +477,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     breaks: ['restored-whole'],
     edits: [
       edit(
-        'backup/log/newer-data.ts',
+        'backup/history/newer-data.ts',
         '!isOlder(one)',
         '!isOlder(one) && isSameSource(one.source, chain.source)',
       ),

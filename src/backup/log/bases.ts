@@ -16,8 +16,8 @@ import { recordName } from '../format.js';
 import { type Chain, isUnreadable, openChains } from './chain.js';
 import { CLOCK_STEP_MAX_MS, type SourceIdentity } from './change-source.js';
 import { type ChunkEnd, type ChunkInfo, type ClosedChunk, NO_RUN } from './chunk.js';
-import { type Doubt, DOUBTS, warningsOf } from './doubts.js';
-import { type Departure, isOfRestore } from './origin.js';
+import { type Doubt, DOUBTS, warningsOf } from '../history/doubts.js';
+import { type Departure, isOfRestore } from '../history/origin.js';
 
 /** A running follower passes each full backup within seconds. A log that ends this long before one has been abandoned. */
 export const ABANDONED_MS = 60_000;

@@ -43,7 +43,7 @@ import {
   unknownName,
   unprovenName,
 } from './layout.js';
-import type { ChainOrigin } from './origin.js';
+import type { ChainOrigin } from '../history/origin.js';
 
 /** A chunk of this size is stored even in the middle of a transaction. A single change is never split. */
 export const CHUNK_BYTES_MAX = 2 * BATCH_BYTES;

@@ -41,7 +41,7 @@ import {
   UNKNOWN_NAME,
   UNPROVEN_NAME,
 } from './layout.js';
-import { type ChainOrigin, chainOriginOf } from './origin.js';
+import { type ChainOrigin, chainOriginOf } from '../history/origin.js';
 
 const CACHED_FOLDERS = 64;
 

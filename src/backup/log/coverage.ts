@@ -9,7 +9,7 @@ import { doubtsOf, firstBase, type FullBackup, lostBaseOf, readFullBackups } fro
 import { type Chain, chainIds, openChains } from './chain.js';
 import type { SourceIdentity, Stretch } from './change-source.js';
 import type { ChunkInfo, ClosedChunk } from './chunk.js';
-import { lastingWarningsOf } from './doubts.js';
+import { lastingWarningsOf } from '../history/doubts.js';
 import { FOLDER_CHUNKS } from './layout.js';
 
 /** Without a full verification, only this many of a chain's newest chunks are checked for presence. That is about four hours of writes. */

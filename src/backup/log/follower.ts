@@ -14,7 +14,7 @@ import { ThrottledLog } from '../../base/throttled-log.js';
 import { ensureTarget } from '../target/target.js';
 import { BaseKeeper } from './base-keeper.js';
 import { backupsOf, isSameSource, readFullBackups } from './bases.js';
-import { originOfChain } from './chain-origin.js';
+import { originOfChain } from '../history/chain-origin.js';
 import {
   ChainWriter,
   CHUNK_BYTES_MAX,
@@ -26,10 +26,10 @@ import { Chain, chainIds } from './chain.js';
 import { BATCH_BYTES, type ChangeSource } from './change-source.js';
 import { NO_RUN } from './chunk.js';
 import type { FollowerStats } from '../../engine/backup-log-stats.js';
-import { mustNotEndEarly } from './early-ingests.js';
+import { mustNotEndEarly } from '../history/old-releases/early-ingests.js';
 import { FollowedTarget } from './followed-target.js';
 import { counterOf, LOG_FOLDER } from './layout.js';
-import { isOfRestore, type OriginNote } from './origin.js';
+import { isOfRestore, type OriginNote } from '../history/origin.js';
 import { Pause } from './pause.js';
 
 /** An embedded database yields small batches. They fill a chunk to this size, so that the follower keeps up on a slow disk. */

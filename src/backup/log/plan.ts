@@ -12,10 +12,10 @@ import {
   corruptLog,
   transactionsOf,
 } from './chunk.js';
-import { doubtText, joinWarnings } from './doubts.js';
-import { earlyIngestBefore, withoutUndoneIngest } from './early-ingests.js';
+import { doubtText, joinWarnings } from '../history/doubts.js';
+import { earlyIngestBefore, withoutUndoneIngest } from '../history/old-releases/early-ingests.js';
 import { folderOf } from './layout.js';
-import { HoleFinder, holeWarning } from './sequence-holes.js';
+import { HoleFinder, holeWarning } from '../history/old-releases/sequence-holes.js';
 
 export interface ReplayOptions {
   readonly signal?: AbortSignal | undefined;

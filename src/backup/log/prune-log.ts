@@ -9,7 +9,7 @@ import type { ObjectStore, StoredObject } from '../../base/object-store.js';
 import { backupsOf, doubtsOf, firstBase, preferredBases, readFullBackups } from './bases.js';
 import { type Chain, openChains } from './chain.js';
 import { type ChunkInfo, isClosed, parseChunkName } from './chunk.js';
-import type { Doubt } from './doubts.js';
+import type { Doubt } from '../history/doubts.js';
 import {
   chainFolder,
   chainName,

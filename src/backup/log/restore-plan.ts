@@ -6,13 +6,13 @@ import { NokvError } from '../../base/errors.js';
 import { isForbidden } from '../../base/files/file-access.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { timeText } from '../../base/text/time-text.js';
-import { alternativesWarning, type RestoreRequest } from './alternatives.js';
+import { alternativesWarning, type RestoreRequest } from '../history/alternatives.js';
 import { doubtsOf, type FullBackup, isSameSource, lostBaseOf } from './bases.js';
 import type { Chain } from './chain.js';
 import { windowsOf } from './coverage.js';
-import { doubtText } from './doubts.js';
+import { doubtText } from '../history/doubts.js';
 import { readInventory, type TargetInventory } from './inventory.js';
-import { latestOf, mustNotBeSuperseded, severalSources } from './latest.js';
+import { latestOf, mustNotBeSuperseded, severalSources } from '../history/latest.js';
 import { notCovered } from './not-covered.js';
 import { type Plan, planIn, type RestorePlan } from './plan.js';
 

@@ -1,7 +1,7 @@
 /** What a restore returns. */
 import type { BackupTotals } from '../../engine/digest/backup-digest.js';
 import { type BackupInfo, clusterInfoOf, infoOf } from '../list-backups.js';
-import { joinWarnings } from '../log/doubts.js';
+import { joinWarnings } from '../history/doubts.js';
 import type { RestoreSource } from './restore-source.js';
 
 /** The description of the full backup that was restored. */

@@ -6,11 +6,11 @@ import { timeText } from '../../base/text/time-text.js';
 import { formatBytes } from '../../base/text/units.js';
 import { type Catalog, type CatalogEntry, readCatalog, readEntry } from '../catalog.js';
 import { idsBySource, mayBeOfOneSource } from '../lineage.js';
-import { alternativesWarning, type RestoreRequest } from '../log/alternatives.js';
+import { alternativesWarning, type RestoreRequest } from '../history/alternatives.js';
 import { departureOfBackup, fullBackupOf, warningAbout } from '../log/bases.js';
-import { joinWarnings } from '../log/doubts.js';
+import { joinWarnings } from '../history/doubts.js';
 import { readInventory, type TargetInventory } from '../log/inventory.js';
-import type { Origin } from '../log/origin.js';
+import type { Origin } from '../history/origin.js';
 import { type PlanOptions, planRestoreAt, type RestorePlan } from '../log/restore-plan.js';
 import { backupIds, checkTarget } from '../target/target.js';
 

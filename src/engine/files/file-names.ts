@@ -21,7 +21,7 @@ export const CORRUPT_DIRECTORY = 'corrupt';
 export const SET_ASIDE_SUFFIX = '.set-aside';
 /** Logs that are kept for watchers. */
 export const CHANGES_DIRECTORY = 'changes';
-/** In CHANGES_DIRECTORY, the note of which change log the database continues (backup/log/origin.ts). */
+/** In CHANGES_DIRECTORY, the note of which change log the database continues (backup/history/origin.ts). */
 export const ORIGIN_NAME = 'origin.json';
 /** The name prefixes of the tables in INCOMING_DIRECTORY and OUTGOING_DIRECTORY. */
 export const SYSTEM_ROWS = 'system';

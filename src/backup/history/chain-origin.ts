@@ -1,10 +1,10 @@
 /** Computes the origin of a new chain (origin.ts) from the note of the workdir and the earlier chains of the target. */
 import { NokvError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
-import { isSameSource } from './bases.js';
-import { Chain, readChainRecord } from './chain.js';
-import type { LogPoint, SourceIdentity } from './change-source.js';
-import { counterOf } from './layout.js';
+import { isSameSource } from '../log/bases.js';
+import { Chain, readChainRecord } from '../log/chain.js';
+import type { LogPoint, SourceIdentity } from '../log/change-source.js';
+import { counterOf } from '../log/layout.js';
 import { lackedChains } from './omitted-changes.js';
 import { type ChainOrigin, departureFrom, joinAncestors, type Origin } from './origin.js';
 

@@ -2,10 +2,10 @@
  * Finds the chains with changes that a state of their source lacks. The state has forked from one chain, at the point that
  * origin.ts calls its departure. It lacks the rest of that chain, all later chains, and the chains that the forked chain lacks.
  */
-import type { Chain } from './chain.js';
-import { GONE_BACK, type LoggedTransaction } from './change-source.js';
-import { type ChunkHeader, transactionsOf } from './chunk.js';
-import { counterOf } from './layout.js';
+import type { Chain } from '../log/chain.js';
+import { GONE_BACK, type LoggedTransaction } from '../log/change-source.js';
+import { type ChunkHeader, transactionsOf } from '../log/chunk.js';
+import { counterOf } from '../log/layout.js';
 import type { Departure } from './origin.js';
 
 /** The search goes back through this many chains that have not recorded what they lack, so that a follower starts soon. */

@@ -8,11 +8,11 @@
  *
  * It also finds the ingests that release 0.8.0 logged before they were visible (early-ingests.ts).
  */
-import { timeText } from '../../base/text/time-text.js';
-import { ROW_SEQ } from '../../engine/external/table-writer.js';
-import type { LoggedTransaction } from './change-source.js';
-import { type ChunkHeader, type ChunkEnd, NO_RUN } from './chunk.js';
-import { joinWarnings } from './doubts.js';
+import { timeText } from '../../../base/text/time-text.js';
+import { ROW_SEQ } from '../../../engine/external/table-writer.js';
+import type { LoggedTransaction } from '../../log/change-source.js';
+import { type ChunkHeader, type ChunkEnd, NO_RUN } from '../../log/chunk.js';
+import { joinWarnings } from '../doubts.js';
 
 export interface SequenceHole {
   /** The log is complete up to this wall time. */

@@ -8,10 +8,10 @@ import { formatCountOf } from '../../base/text/units.js';
 import { neededObjects, readEntries } from '../catalog.js';
 import { FILES_FOLDER, TABLES_FOLDER } from '../format.js';
 import { isOwnName } from '../target/own-names.js';
-import { type FullBackup, isSameSource } from './bases.js';
-import type { Chain } from './chain.js';
-import { folderOf } from './layout.js';
-import type { LoggedState } from './plan.js';
+import { type FullBackup, isSameSource } from '../log/bases.js';
+import type { Chain } from '../log/chain.js';
+import { folderOf } from '../log/layout.js';
+import type { LoggedState } from '../log/plan.js';
 
 /** The clocks of two sources are trusted to differ by less than this. */
 const CLOCK_SKEW_MS = 60_000;

@@ -5,13 +5,13 @@ import type { ObjectStore } from '../../base/object-store.js';
 import { timeText } from '../../base/text/time-text.js';
 import { formatBytes } from '../../base/text/units.js';
 import { howToRestore } from './alternatives.js';
-import { ABANDONED_MS, type FullBackup, isSameSource, lostBaseOf } from './bases.js';
-import type { Chain } from './chain.js';
-import { type CoveredWindow, windowsOf } from './coverage.js';
-import type { TargetInventory } from './inventory.js';
-import { counterOf } from './layout.js';
-import { notCovered } from './not-covered.js';
-import { type LoggedState, type Plan, planIn } from './plan.js';
+import { ABANDONED_MS, type FullBackup, isSameSource, lostBaseOf } from '../log/bases.js';
+import type { Chain } from '../log/chain.js';
+import { type CoveredWindow, windowsOf } from '../log/coverage.js';
+import type { TargetInventory } from '../log/inventory.js';
+import { counterOf } from '../log/layout.js';
+import { notCovered } from '../log/not-covered.js';
+import { type LoggedState, type Plan, planIn } from '../log/plan.js';
 
 const SOURCES_SHOWN = 10;
 

@@ -21,13 +21,13 @@ import {
   type FullBackup,
   isSameSource,
   preferredBases,
-} from './bases.js';
-import type { Chain } from './chain.js';
-import { windowsOf } from './coverage.js';
-import type { TargetInventory } from './inventory.js';
+} from '../log/bases.js';
+import type { Chain } from '../log/chain.js';
+import { windowsOf } from '../log/coverage.js';
+import type { TargetInventory } from '../log/inventory.js';
 import { newerBackups, newerChains, restOfChain, unrecordedFiles } from './newer-data.js';
 import { type Descent, descentOf, lackedChains } from './omitted-changes.js';
-import { type LoggedState, planIn } from './plan.js';
+import { type LoggedState, planIn } from '../log/plan.js';
 
 const ITEMS_SHOWN = 5;
 

@@ -9,7 +9,7 @@ import { chainId, chainName, endName, headName } from '../../../src/backup/log/l
 import { type RestoreOptions, restoreWith } from '../../../src/backup/restore/restore-workdir.js';
 import { openTarget } from '../../../src/backup/target/target.js';
 import { createDbEnv, TINY } from '../../engine/db-fixture.js';
-import { clusterRecord, drive } from './log-fixture.js';
+import { clusterRecord, drive } from '../log/log-fixture.js';
 
 const TARGET = '/backups';
 const WEEK_MS = 7 * 86_400_000;

@@ -3,11 +3,11 @@
  * from before the ingest, so the chunk's name suggests that a backup at that point has all its changes. The ingest may also never have
  * happened. A restore applies it unless the log disproves it, and warns in either case (sequence-holes.ts).
  */
-import { NokvError } from '../../base/errors.js';
-import type { FullBackup } from './bases.js';
-import type { Chain } from './chain.js';
-import type { LoggedTransaction } from './change-source.js';
-import { type ChunkInfo, transactionsOf } from './chunk.js';
+import { NokvError } from '../../../base/errors.js';
+import type { FullBackup } from '../../log/bases.js';
+import type { Chain } from '../../log/chain.js';
+import type { LoggedTransaction } from '../../log/change-source.js';
+import { type ChunkInfo, transactionsOf } from '../../log/chunk.js';
 
 /** Returns the further chunks that a restore from `backup` must read, newest first. By their names, it needs none up to `start`. */
 export async function earlyIngestBefore(

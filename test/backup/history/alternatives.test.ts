@@ -11,7 +11,7 @@ import { type RestoreOptions, restoreWith } from '../../../src/backup/restore/re
 import { runBlocking } from '../../../src/base/files/sync-steps.js';
 import { createDbEnv, text, TINY } from '../../engine/db-fixture.js';
 import { createFile } from '../../files.js';
-import { drive } from './log-fixture.js';
+import { drive } from '../log/log-fixture.js';
 
 const TARGET = '/backups';
 const DAY_MS = 86_400_000;
