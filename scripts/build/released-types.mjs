@@ -6,6 +6,26 @@
 export const RELEASED_TYPES = {
   'api/open-workdir': `
 export declare function joinWorkdir(workdir: string, optionsFile: string | undefined): Promise<import('./db.js').Db | undefined>;`,
+  'backup/log/alternatives': `
+export type { ChosenState, RestoreRequest } from '../history/alternatives.js';
+export { alternativesWarning, howToRestore } from '../history/alternatives-warning.js';`,
+  'backup/log/bases':
+    "export declare function departureOfBackup(backup: FullBackup): import('./origin.js').Departure;",
+  'backup/log/doubts': "export * from '../history/doubts.js';",
+  'backup/log/origin': `
+import type { ChainOrigin, Origin } from '../history/origin.js';
+export { joinAncestors, notedDatabase, OriginNote } from '../history/origin.js';
+export type { ChainOrigin, Origin };
+export interface Departure {
+  readonly chain?: string | undefined;
+  readonly sequence?: number | undefined;
+  readonly atMs?: number | undefined;
+  readonly backup?: { readonly createdMs: number; readonly run: string | undefined } | undefined;
+}
+export declare const isOfRestore: (departure: Departure | undefined) => boolean;
+export declare function departureFrom(note: Origin | undefined, ids: ReadonlySet<string>): Departure | undefined;
+export declare function departureOf(json: unknown): Departure | undefined;
+export declare function chainOriginOf(json: unknown): ChainOrigin | undefined;`,
   'backup/target/target': "export { isMarked, unmarkedTarget } from './marker.js';",
   'client/cluster-calls': "export { RunningCalls } from '../base/running-calls.js';",
   'client/write/contention': 'export declare const isDefinition: (read: Unchanged) => boolean;',

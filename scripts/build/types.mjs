@@ -3,7 +3,7 @@
  * exists once, as a CommonJS module, which both `import` and `require` can use.
  */
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative } from 'node:path';
 import { withPackages } from './package-types.mjs';
 import { RELEASED_TYPES } from './released-types.mjs';
@@ -21,7 +21,7 @@ export function buildTypes(root, entries) {
   const releasedFiles = [];
   for (const [name, text] of Object.entries(RELEASED_TYPES)) {
     const file = join(all, `${name}.d.ts`);
-    writeFileSync(file, `${readFileSync(file, 'utf8')}${text}\n`);
+    writeFileSync(file, `${existsSync(file) ? readFileSync(file, 'utf8') : ''}${text}\n`);
     releasedFiles.push(file);
   }
   const types = join(root, 'dist', 'types');

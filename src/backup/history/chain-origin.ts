@@ -6,7 +6,7 @@ import { Chain, readChainRecord } from '../log/chain.js';
 import type { LogPoint, SourceIdentity } from '../log/change-source.js';
 import { counterOf } from '../log/layout.js';
 import { lackedChains } from './omitted-changes.js';
-import { type ChainOrigin, departureFrom, joinAncestors, type Origin } from './origin.js';
+import { type ChainOrigin, forkPointIn, joinAncestors, type Origin } from './origin.js';
 
 export interface NewChain {
   readonly store: ObjectStore;
@@ -22,15 +22,15 @@ export interface NewChain {
 
 /**
  * Returns the origin that a follower stores with a new chain. An unreadable chain must not prevent a new one, so `lacks` then stays
- * undefined, and each restore computes it from the departure.
+ * undefined, and each restore computes it from the fork point.
  * @throws (rejects) the errors of the store that a retry may cure
  */
 export async function originOfChain(chain: NewChain): Promise<ChainOrigin> {
   const { signal, earlier, start, note } = chain;
   const ids = new Set(earlier);
-  const descent = { departure: departureFrom(note, ids), sequence: start.sequence };
-  const lacks = await ifReadable(lackedChains(ownChains(chain), ids, descent), signal);
-  return { lacks, ...descent, ...(await lineageOf(chain)) };
+  const state = { forkPoint: forkPointIn(note, ids), sequence: start.sequence };
+  const lacks = await ifReadable(lackedChains(ownChains(chain), ids, state), signal);
+  return { lacks, ...state, ...(await lineageOf(chain)) };
 }
 
 /** Yields the earlier chains of the same source, newest first. */

@@ -4,7 +4,7 @@ import { isForbidden } from '../../base/files/file-access.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { timeText } from '../../base/text/time-text.js';
 import { formatBytes } from '../../base/text/units.js';
-import { howToRestore } from './alternatives.js';
+import { howToRestore } from './alternatives-warning.js';
 import { ABANDONED_MS, type FullBackup, isSameSource, lostBaseOf } from '../log/bases.js';
 import type { Chain } from '../log/chain.js';
 import { type CoveredWindow, windowsOf } from '../log/coverage.js';

@@ -3,8 +3,6 @@
  * not shown to be at most as new as that state is reported, from any source, and whether or not it can be restored.
  */
 import type { ObjectStore } from '../../base/object-store.js';
-import { timeText } from '../../base/text/time-text.js';
-import { formatCountOf } from '../../base/text/units.js';
 import { neededObjects, readEntries } from '../catalog.js';
 import { FILES_FOLDER, TABLES_FOLDER } from '../format.js';
 import { isOwnName } from '../target/own-names.js';
@@ -17,6 +15,13 @@ import type { LoggedState } from '../log/plan.js';
 const CLOCK_SKEW_MS = 60_000;
 /** The last chunk of a busy source has a few writes after its checkpoint. No restore reaches them, and every crash loses as many. */
 const CHECKPOINT_LEAD_MS = 1000;
+
+/** Data that may be newer than the restored state, and that no restore can reach. */
+export type UnreachableData =
+  | { readonly kind: 'after-checkpoint'; readonly lastMs: number }
+  | { readonly kind: 'partial-transaction' }
+  | { readonly kind: 'after-gap'; readonly reason: string }
+  | { readonly kind: 'unrecorded-files'; readonly count: number };
 
 export function newerBackups(
   { chain, backup: base, timeMs, end }: LoggedState,
@@ -56,18 +61,18 @@ export function newerChains({ chain, timeMs }: LoggedState, chains: readonly Cha
   return chains.filter((one, i) => i > own || (i < own && reachesFurther(one)));
 }
 
-/** Describes what follows the state in its own chain. @throws (rejects) CorruptionError if the end of the chain is not known */
+/** Returns what follows the state in its own chain. @throws (rejects) CorruptionError if the end of the chain is not known */
 export async function restOfChain(
   { chain, timeMs }: LoggedState,
   chains: readonly Chain[],
-): Promise<string[]> {
+): Promise<UnreachableData[]> {
   const { tip, headProblem, endReason } = chain;
   if (headProblem !== undefined) throw headProblem;
   if (tip === undefined) return [];
-  const items: string[] = [];
+  const items: UnreachableData[] = [];
   const { lastMs } = (await chain.read(tip)).header;
   const leadMs = timeMs < tip.end.checkpointMs ? 0 : CHECKPOINT_LEAD_MS;
-  if (lastMs > timeMs + leadMs) items.push(`logged changes up to ${timeText(lastMs)}`);
+  if (lastMs > timeMs + leadMs) items.push({ kind: 'after-checkpoint', lastMs });
   // A running follower gives its next chunk the place of the head, and a resumed one continues after the head.
   const isNext = (number: number, previous: number): boolean =>
     number === tip.number + 1
@@ -78,10 +83,10 @@ export async function restOfChain(
     ...(await chain.chunksIn(folderOf(tip.number + 1))),
   ];
   if (near.some(({ number, previous, end }) => end === undefined && isNext(number, previous)))
-    items.push('changes that were logged only in part');
+    items.push({ kind: 'partial-transaction' });
   // Whatever follows the gap of an earlier chain is in a later one, which is reported itself.
   if (endReason !== undefined && chain === chains.at(-1))
-    items.push(`the writes after a gap in the log (${endReason})`);
+    items.push({ kind: 'after-gap', reason: endReason });
   return items;
 }
 
@@ -89,12 +94,12 @@ export async function restOfChain(
 export async function unrecordedFiles(
   store: ObjectStore,
   signal: AbortSignal | undefined,
-): Promise<string[]> {
+): Promise<UnreachableData[]> {
   const names = new Set<string>();
   for (const folder of [FILES_FOLDER, TABLES_FOLDER])
     for (const { name } of await store.list(folder, signal)) if (isOwnName(name)) names.add(name);
   for await (const entry of readEntries(store, signal))
     for (const { name } of neededObjects(entry)) names.delete(name);
   if (names.size === 0) return [];
-  return [`${formatCountOf(names.size, 'file')} of a backup that is unfinished or unreadable`];
+  return [{ kind: 'unrecorded-files', count: names.size }];
 }

@@ -17,38 +17,30 @@ import {
 import { replaceTextSteps } from '../../base/files/replace-file.js';
 import { runOffThread, type SyncSteps } from '../../base/files/sync-steps.js';
 import { CHANGES_DIRECTORY, ORIGIN_NAME } from '../../engine/files/file-names.js';
+import {
+  decodeForkPoint,
+  encodeForkPoint,
+  type FollowerFork,
+  type ForkPoint,
+  isOfRestore,
+} from './fork-point.js';
 
 /** A history forgets its oldest ancestors beyond this number. */
 const ANCESTORS_MAX = 100;
-/** A note forgets its oldest departures from other targets beyond this number. */
+/** A note forgets its oldest fork points from other targets beyond this number. */
 const EARLIER_MAX = 16;
-
-/**
- * The point at which a database has left the log. The fields show how it did:
- *
- *   chain                a follower is running, or was killed
- *   chain, sequence      a follower has stopped at this sequence number
- *   chain, atMs          the database was restored to this time
- *   backup, sequence     the database was restored from this full backup alone; `chain` is then the last chain of the backed-up database
- */
-export interface Departure {
-  readonly chain?: string | undefined;
-  readonly sequence?: number | undefined;
-  readonly atMs?: number | undefined;
-  readonly backup?: { readonly createdMs: number; readonly run: string | undefined } | undefined;
-}
 
 /** The content of a workdir's note. */
 export interface Origin {
   /** The ids of the other sources from which a repair or a restore has made this one, oldest first. */
   readonly ancestors: readonly string[];
-  readonly departure?: Departure | undefined;
-  /** The earlier departures that no chain of the present target has replaced, newest first. */
-  readonly earlier?: readonly Departure[] | undefined;
+  readonly forkPoint?: ForkPoint | undefined;
+  /** The earlier fork points that no chain of the present target has replaced, newest first. */
+  readonly earlier?: readonly ForkPoint[] | undefined;
 }
 
 /** What a chain records about the history before it. The fields stay valid when a prune removes earlier chains. */
-export interface ChainOrigin extends Pick<Origin, 'ancestors' | 'departure'> {
+export interface ChainOrigin extends Pick<Origin, 'ancestors' | 'forkPoint'> {
   /** The lowest counter that a chain of this source or of an ancestor has had in the target. */
   readonly firstCounter: number;
   /** The sequence number at which the chain began. */
@@ -57,15 +49,12 @@ export interface ChainOrigin extends Pick<Origin, 'ancestors' | 'departure'> {
   readonly lacks: readonly string[] | undefined;
 }
 
-export const isOfRestore = (departure: Departure | undefined): boolean =>
-  (departure?.atMs ?? departure?.backup) !== undefined;
-
-/** Returns the departure in a note that names one of these chains. Otherwise it returns that of a restore, or else the newest one. */
-export function departureFrom(
+/** Returns the fork point in a note that names one of these chains. Otherwise it returns that of a restore, or else the newest one. */
+export function forkPointIn(
   note: Origin | undefined,
   ids: ReadonlySet<string>,
-): Departure | undefined {
-  const all = [note?.departure, ...(note?.earlier ?? [])];
+): ForkPoint | undefined {
+  const all = [note?.forkPoint, ...(note?.earlier ?? [])];
   return all.find((one) => ids.has(one?.chain ?? '')) ?? all.find(isOfRestore) ?? all[0];
 }
 
@@ -79,23 +68,19 @@ const numberOf = (json: unknown): number | undefined =>
 const textsOf = (json: unknown): string[] =>
   Array.isArray(json) ? json.flatMap((item) => textOf(item) ?? []) : [];
 
-/** Decodes the field `departure` of a note or of a backup's record. */
-export function departureOf(json: unknown): Departure | undefined {
-  if (!isJsonObject(json)) return undefined;
-  const { createdMs, run } = isJsonObject(json['backup']) ? json['backup'] : ({} as JsonObject);
-  const backup = typeof createdMs === 'number' ? { createdMs, run: textOf(run) } : undefined;
-  const chain = textOf(json['chain']);
-  if (chain === undefined && backup === undefined) return undefined;
-  return { chain, sequence: numberOf(json['sequence']), atMs: numberOf(json['atMs']), backup };
+/** Returns the field `origin` of a chain's object. */
+export function encodeChainOrigin(origin: ChainOrigin): object {
+  const { lacks, forkPoint, sequence, ancestors, firstCounter } = origin;
+  return { lacks, departure: encodeForkPoint(forkPoint), sequence, ancestors, firstCounter };
 }
 
 /** Decodes the field `origin` of a chain's object. */
-export function chainOriginOf(json: unknown): ChainOrigin | undefined {
+export function decodeChainOrigin(json: unknown): ChainOrigin | undefined {
   if (!isJsonObject(json) || typeof json['firstCounter'] !== 'number') return undefined;
   const { ancestors, departure, firstCounter, sequence, lacks } = json;
   return {
     ancestors: textsOf(ancestors),
-    departure: departureOf(departure),
+    forkPoint: decodeForkPoint(departure),
     firstCounter,
     sequence: numberOf(sequence),
     lacks: Array.isArray(lacks) ? textsOf(lacks) : undefined,
@@ -144,8 +129,8 @@ export class OriginNote {
     const { ancestors, departure, earlier } = fields;
     return {
       ancestors: textsOf(ancestors),
-      departure: departureOf(departure),
-      earlier: Array.isArray(earlier) ? earlier.flatMap((one) => departureOf(one) ?? []) : [],
+      forkPoint: decodeForkPoint(departure),
+      earlier: Array.isArray(earlier) ? earlier.flatMap((one) => decodeForkPoint(one) ?? []) : [],
     };
   }
 
@@ -154,35 +139,35 @@ export class OriginNote {
     return this.#run(this.#writeSteps(origin));
   }
 
-  *#writeSteps({ ancestors, departure, earlier }: Origin): SyncSteps {
+  *#writeSteps({ ancestors, forkPoint, earlier }: Origin): SyncSteps {
     this.#fs.makeDirectory(this.#directory);
-    const text = jsonLine({ database: this.#database, ancestors, departure, earlier });
+    const text = jsonLine({
+      database: this.#database,
+      ancestors,
+      departure: encodeForkPoint(forkPoint),
+      earlier: earlier?.map(encodeForkPoint),
+    });
     yield* replaceTextSteps(this.#fs, this.#directory, ORIGIN_NAME, text);
   }
 
   /**
-   * Records that the database has the changes of a chain, up to `sequence` if that is given. `replaced` lists the chains of the same
-   * target, whose departures this one replaces. The log must go on when the database's own disk is full, so a failure only removes the
+   * Records that the database has the changes of a chain up to a fork point. `replaced` lists the chains of the same
+   * target, whose fork points this one replaces. The log must go on when the database's own disk is full, so a failure only removes the
    * outdated note.
    */
-  advance(chain: string, sequence?: number, replaced: readonly string[] = []): Promise<void> {
-    return this.#run(this.#advanceSteps(chain, sequence, replaced));
+  advance(forkPoint: FollowerFork, replaced: readonly string[] = []): Promise<void> {
+    return this.#run(this.#advanceSteps(forkPoint, replaced));
   }
 
-  *#advanceSteps(
-    chain: string,
-    sequence: number | undefined,
-    replaced: readonly string[],
-  ): SyncSteps {
+  *#advanceSteps(forkPoint: FollowerFork, replaced: readonly string[]): SyncSteps {
     const before = this.read();
-    const departure = { chain, sequence };
-    if (JSON.stringify(before?.departure) === JSON.stringify(departure)) return;
-    const earlier = [before?.departure ?? [], before?.earlier ?? []]
+    if (JSON.stringify(before?.forkPoint) === JSON.stringify(forkPoint)) return;
+    const earlier = [before?.forkPoint ?? [], before?.earlier ?? []]
       .flat()
-      .filter((one) => one.chain !== chain && !replaced.includes(one.chain ?? ''))
+      .filter((one) => one.chain !== forkPoint.chain && !replaced.includes(one.chain ?? ''))
       .slice(0, EARLIER_MAX);
     try {
-      yield* this.#writeSteps({ ancestors: before?.ancestors ?? [], departure, earlier });
+      yield* this.#writeSteps({ ancestors: before?.ancestors ?? [], forkPoint, earlier });
     } catch (error) {
       if (!(error instanceof IoError)) throw error;
       this.#remove();

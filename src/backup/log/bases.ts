@@ -17,7 +17,7 @@ import { type Chain, isUnreadable, openChains } from './chain.js';
 import { CLOCK_STEP_MAX_MS, type SourceIdentity } from './change-source.js';
 import { type ChunkEnd, type ChunkInfo, type ClosedChunk, NO_RUN } from './chunk.js';
 import { type Doubt, DOUBTS, warningsOf } from '../history/doubts.js';
-import { type Departure, isOfRestore } from '../history/origin.js';
+import { type ForkPoint, isOfRestore } from '../history/fork-point.js';
 
 /** A running follower passes each full backup within seconds. A log that ends this long before one has been abandoned. */
 export const ABANDONED_MS = 60_000;
@@ -34,7 +34,7 @@ export interface FullBackup {
   /** Undefined for the backup of a database, and for a cluster's backup that has no nonce. */
   readonly nonce?: string | undefined;
   /** Where the database had left the log, if it had no follower. */
-  readonly departure?: Departure | undefined;
+  readonly forkPoint?: ForkPoint | undefined;
 }
 
 export interface Base {
@@ -84,14 +84,14 @@ export function fullBackupOf(entry: Exclude<CatalogEntry, { kind: 'unreadable' }
     };
   }
   const source = { kind: 'database', id: record.database ?? '' } as const;
-  const { version, follower: run, departure } = record;
-  return { id, createdMs, source, bytes, sequence: version.lastSeq, run, departure };
+  const { version, follower: run, forkPoint } = record;
+  return { id, createdMs, source, bytes, sequence: version.lastSeq, run, forkPoint };
 }
 
 /** Returns where a database leaves the log if it is restored from a full backup alone. */
-export function departureOfBackup({ departure, sequence, createdMs, run }: FullBackup): Departure {
-  if (departure !== undefined && isOfRestore(departure)) return departure;
-  return { chain: departure?.chain, sequence, backup: { createdMs, run } };
+export function forkPointOfBackup({ forkPoint, sequence, createdMs, run }: FullBackup): ForkPoint {
+  if (isOfRestore(forkPoint)) return forkPoint;
+  return { kind: 'backup', chain: forkPoint?.chain, sequence, backup: { createdMs, run } };
 }
 
 export function isSameSource(a: FullBackup['source'], b: FullBackup['source']): boolean {

@@ -41,7 +41,7 @@ import {
   UNKNOWN_NAME,
   UNPROVEN_NAME,
 } from './layout.js';
-import { type ChainOrigin, chainOriginOf } from '../history/origin.js';
+import { type ChainOrigin, decodeChainOrigin, encodeChainOrigin } from '../history/origin.js';
 
 const CACHED_FOLDERS = 64;
 
@@ -67,7 +67,7 @@ export function encodeChain(
   { kind, id, name, encrypted }: SourceIdentity,
   origin?: ChainOrigin,
 ): Uint8Array {
-  return versionedLine({ kind, id, name, origin, encrypted });
+  return versionedLine({ kind, id, name, origin: origin && encodeChainOrigin(origin), encrypted });
 }
 
 /** Returns undefined if the chain has just been pruned. @throws (rejects) CorruptionError, FormatError; the errors of the store */
@@ -374,7 +374,7 @@ function recordOf(bytes: Uint8Array, file: string): ChainRecord {
   if (isKind && typeof id === 'string' && typeof name === 'string')
     return {
       source: { kind, id, name, ...(encrypted === true ? { encrypted } : {}) },
-      origin: chainOriginOf(origin),
+      origin: decodeChainOrigin(origin),
     };
   throw corruptLog('the log does not name its source', file);
 }

@@ -29,7 +29,8 @@ import type { FollowerStats } from '../../engine/backup-log-stats.js';
 import { mustNotEndEarly } from '../history/old-releases/early-ingests.js';
 import { FollowedTarget } from './followed-target.js';
 import { counterOf, LOG_FOLDER } from './layout.js';
-import { isOfRestore, type OriginNote } from '../history/origin.js';
+import { isOfRestore } from '../history/fork-point.js';
+import type { OriginNote } from '../history/origin.js';
 import { Pause } from './pause.js';
 
 /** An embedded database yields small batches. They fill a chunk to this size, so that the follower keeps up on a slow disk. */
@@ -232,10 +233,11 @@ class Follower implements LogFollower {
       // The origin file records the last logged sequence number, so a copy of this workdir can detect later writes of the original.
       // The follower ends before the file is durable, or it would log later changes meanwhile.
       if (this.#writer !== undefined)
-        noting = this.#options.originNote?.advance(
-          this.#writer.chain,
-          this.#writer.stored.sequence,
-        );
+        noting = this.#options.originNote?.advance({
+          kind: 'stopped',
+          chain: this.#writer.chain,
+          sequence: this.#writer.stored.sequence,
+        });
     } finally {
       timer.cancel();
       this.#end();
@@ -366,7 +368,7 @@ class Follower implements LogFollower {
     const newest = earlier.at(-1);
     const resumed = newest === undefined ? undefined : await this.#resume(newest);
     const writer = resumed ?? (await this.#begin(earlier));
-    await this.#options.originNote?.advance(writer.chain, undefined, earlier);
+    await this.#options.originNote?.advance({ kind: 'following', chain: writer.chain }, earlier);
     const isNew = writer.chain !== this.#chain;
     this.#writer = writer;
     this.#chain = writer.chain;
@@ -438,7 +440,7 @@ class Follower implements LogFollower {
     this.#counts.gaps++;
     this.#lastError = message;
     const fields = { target: this.#store.location, message };
-    if (!isOfRestore(this.#options.originNote?.read()?.departure))
+    if (!isOfRestore(this.#options.originNote?.read()?.forkPoint))
       this.#env.log.write('warn', 'change log has a gap; a new full backup follows', fields);
     else
       this.#env.log.write('info', 'restored database begins a new change log', {

@@ -6,8 +6,9 @@ import { timeText } from '../../base/text/time-text.js';
 import { formatBytes } from '../../base/text/units.js';
 import { type Catalog, type CatalogEntry, readCatalog, readEntry } from '../catalog.js';
 import { idsBySource, mayBeOfOneSource } from '../lineage.js';
-import { alternativesWarning, type RestoreRequest } from '../history/alternatives.js';
-import { departureOfBackup, fullBackupOf, warningAbout } from '../log/bases.js';
+import { alternativesWarning } from '../history/alternatives-warning.js';
+import type { RestoreRequest } from '../history/alternatives.js';
+import { forkPointOfBackup, fullBackupOf, warningAbout } from '../log/bases.js';
 import { joinWarnings } from '../history/doubts.js';
 import { readInventory, type TargetInventory } from '../log/inventory.js';
 import type { Origin } from '../history/origin.js';
@@ -91,8 +92,8 @@ async function warningOf(
 export function originOf({ backup, log }: RestoreSource): Origin {
   const base = fullBackupOf(backup);
   if (base.source.kind === 'cluster') return { ancestors: [base.source.id] };
-  const departure = log ? { chain: log.chain.id, atMs: log.timeMs } : departureOfBackup(base);
-  return { ancestors: [], departure };
+  if (log === undefined) return { ancestors: [], forkPoint: forkPointOfBackup(base) };
+  return { ancestors: [], forkPoint: { kind: 'time', chain: log.chain.id, atMs: log.timeMs } };
 }
 
 /** Returns the backup with this id, or else the newest. */

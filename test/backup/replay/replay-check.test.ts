@@ -160,6 +160,20 @@ describe('a correct log', () => {
     expect([...stretches, ...unchecked].filter(({ fromMs, toMs }) => toMs < fromMs)).toEqual([]);
   });
 
+  it('is not compared with a backdated backup if the follower dies before it notices the step', async () => {
+    const { env, db, checkpoint, backUp } = await followed();
+    await db.put('session', 'v', { ttlMs: 18_000 });
+    await pass(env.clock, 16_000);
+    await backUp();
+    await pass(env.clock, 4000);
+    await db.compact();
+    await checkpoint();
+    env.clock.jumpWall(-15_000);
+    await db.backup(TARGET);
+    const report = await verify(env.fs.killClone());
+    expect(summaryOf(report)).toEqual(['1-2 equal', 'backdated']);
+  });
+
   it('is reported to end before the newest backups', async () => {
     const { env, db, backUp } = await followed();
     await db.put('logged', 'v');

@@ -1,0 +1,94 @@
+/** A machine with a backup target, on which tests play histories of a database and its copies. */
+import { openDb } from '../../../src/api/open.js';
+import { pruneWith } from '../../../src/backup/prune-backups.js';
+import { type RestoreOptions, restoreWith } from '../../../src/backup/restore/restore-workdir.js';
+import { createDbEnv, text, TINY } from '../../engine/db-fixture.js';
+import { createFile } from '../../files.js';
+import { drive } from '../log/log-fixture.js';
+
+export const TARGET = '/backups';
+export const DAY_MS = 86_400_000;
+export const LATEST = { at: 'latest' } as const;
+
+/** One machine, on which programs run one after another. */
+export class Site {
+  env = createDbEnv(1);
+  #processes = 1;
+
+  /** Kills the present process, and starts another. */
+  nextProcess() {
+    const { fs, clock, executor } = this.env;
+    const disk = fs.killClone();
+    fs.halt();
+    executor.abandon();
+    clock.advance(10);
+    return (this.env = createDbEnv(++this.#processes, disk, { clock }));
+  }
+
+  async open(workdir: string) {
+    const { clock } = this.nextProcess();
+    const db = await openDb(this.env, workdir, { ...TINY, changeHistoryMs: 7 * DAY_MS });
+    const put = async (...keys: string[]) => {
+      for (const key of keys) await db.put(key, '1');
+      await clock.run(2);
+    };
+    const follow = async (target = TARGET) => {
+      const follower = await db.followBackup(target);
+      const checkpoint = () => drive(clock, follower.checkpoint());
+      await checkpoint();
+      return checkpoint;
+    };
+    return { db, put, follow, close: () => drive(clock, db.close()) };
+  }
+
+  /** Runs a program that logs its writes. Returns a time at which the log has them. */
+  async run(workdir: string, ...keys: string[]) {
+    const { put, follow, close } = await this.open(workdir);
+    const checkpoint = await follow();
+    await put(...keys);
+    const timeMs = await checkpoint();
+    await close();
+    return timeMs;
+  }
+
+  async backUp(workdir: string, ...keys: string[]) {
+    const { db, put, close } = await this.open(workdir);
+    await put(...keys);
+    await db.backup(TARGET);
+    await close();
+  }
+
+  async restore(options: RestoreOptions, workdir = `/restored-${this.#processes}`) {
+    const { warning } = await restoreWith(this.nextProcess(), TARGET, workdir, options, TINY);
+    await using db = await openDb(this.nextProcess(), workdir, { ...TINY, readOnly: true });
+    return { keys: Array.from(db.scan(), ({ key }) => text(key)).join(' '), warning };
+  }
+
+  /** Returns the keys of the restore, and those of each restore that its warning advises. */
+  async answers(options: RestoreOptions) {
+    const { keys, warning } = await this.restore(options);
+    return [keys, ...(warning === undefined ? [] : await this.advised(warning))];
+  }
+
+  async advised(message: string) {
+    const answers = [];
+    for (const [, id, at] of message.matchAll(
+      /restore it with(?: --id (\d+))?(?: --at ([^)]+))?/g,
+    )) {
+      const time = at === undefined || at === 'latest' ? at : Date.parse(at);
+      answers.push((await this.restore({ id: id ? Number(id) : undefined, at: time })).keys);
+    }
+    return answers.length === 0 ? [`no advice: ${message}`] : answers;
+  }
+
+  copy(from: string, to: string) {
+    const { fs } = this.env;
+    if (fs.stat(from)?.isDirectory !== true) return createFile(fs, to, fs.readFile(from));
+    fs.makeDirectory(to);
+    for (const name of fs.list(from)) this.copy(`${from}/${name}`, `${to}/${name}`);
+  }
+
+  prune(keep: number, acrossDatabases = false) {
+    return pruneWith(this.nextProcess(), TARGET, keep, { acrossDatabases });
+  }
+}
