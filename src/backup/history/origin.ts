@@ -136,11 +136,15 @@ export class OriginNote {
 
   /** @throws (rejects) IoError */
   write(origin: Origin): Promise<void> {
-    return this.#run(this.#writeSteps(origin));
+    return this.#run(this.#createSteps(origin));
+  }
+
+  *#createSteps(origin: Origin): SyncSteps {
+    this.#fs.makeDirectory(this.#directory);
+    yield* this.#writeSteps(origin);
   }
 
   *#writeSteps({ ancestors, forkPoint, earlier }: Origin): SyncSteps {
-    this.#fs.makeDirectory(this.#directory);
     const text = jsonLine({
       database: this.#database,
       ancestors,
@@ -153,7 +157,7 @@ export class OriginNote {
   /**
    * Records that the database has the changes of a chain up to a fork point. `replaced` lists the chains of the same
    * target, whose fork points this one replaces. The log must go on when the database's own disk is full, so a failure only removes the
-   * outdated note.
+   * outdated note. This method creates no directory, because that would bring back a deleted workdir, which a restore then refuses.
    */
   advance(forkPoint: FollowerFork, replaced: readonly string[] = []): Promise<void> {
     return this.#run(this.#advanceSteps(forkPoint, replaced));
