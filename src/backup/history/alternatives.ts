@@ -67,7 +67,10 @@ export type Alternative =
   | UnreachableData
   | { readonly kind: 'unreadable'; readonly error: NokvError };
 
-/** Returns the other answers in groups, the most important group first. Each group is oldest first. @throws (rejects) the signal's reason */
+/**
+ * Returns the other answers in groups, the most important group first. Each group is oldest first.
+ * @throws (rejects) the signal's reason
+ */
 export async function findAlternatives(
   inventory: TargetInventory,
   { id, at }: RestoreRequest,

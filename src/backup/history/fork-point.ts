@@ -8,6 +8,8 @@ import { isJsonObject, type JsonObject } from '../../base/files/json-file.js';
 interface FollowingFork {
   readonly kind: 'following';
   readonly chain: string;
+  /** The follower's run, and the sequence number at which it opened the chain. Releases up to 0.9.0 do not record them. */
+  readonly opened?: { readonly run: string; readonly sequence: number } | undefined;
 }
 
 /** A follower has stopped after it stored this sequence number. */
@@ -61,5 +63,10 @@ export function decodeForkPoint(json: unknown): ForkPoint | undefined {
   if (chain === undefined) return undefined;
   if (typeof atMs === 'number') return { kind: 'time', chain, atMs };
   if (typeof sequence === 'number') return { kind: 'stopped', chain, sequence };
-  return { kind: 'following', chain };
+  return { kind: 'following', chain, opened: decodeOpened(json['opened']) };
+}
+
+function decodeOpened(json: unknown): FollowingFork['opened'] {
+  const { run, sequence }: JsonObject = isJsonObject(json) ? json : {};
+  return typeof run === 'string' && typeof sequence === 'number' ? { run, sequence } : undefined;
 }

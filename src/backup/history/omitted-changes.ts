@@ -112,6 +112,11 @@ async function lacksEndOfFollowed(
   sequence: number,
   chain: Chain,
 ): Promise<boolean> {
+  if (point.kind === 'following' && point.opened !== undefined) {
+    // Each run of this database replaces the note, so a later run in the chain is that of a copy, whatever its sequence numbers are.
+    const header = (await lastChangeOf(chain, point.opened.sequence))?.header;
+    if (header?.isCommitted === true && header.run !== point.opened.run) return true;
+  }
   const shared = point.kind === 'stopped' ? Math.min(point.sequence, sequence) : sequence;
   const last = await lastChangeOf(chain, shared);
   return last !== undefined && !mayBeOwnChange(last, sequence);

@@ -3,7 +3,8 @@
  * identities do not show how the chains of a target are related. A workdir therefore notes which logged changes it has, in
  * `changes/origin.json`. From that note, a follower computes the origin of each chain that it begins (chain-origin.ts).
  *
- * An origin never decides which changes a restore applies. It selects a source for "latest", and it tells which changes a state lacks.
+ * An origin never decides which changes a restore applies. It selects a source for "latest", tells which changes a state lacks, and lets
+ * a restored database continue its chain.
  * A missing or malformed origin therefore counts as unknown. Releases up to 0.8.0 ignore both records.
  */
 import type { Fs } from '../../base/env.js';
@@ -30,6 +31,20 @@ const ANCESTORS_MAX = 100;
 /** A note forgets its oldest fork points from other targets beyond this number. */
 const EARLIER_MAX = 16;
 
+/** A point of a chain. `position` is a token of the database that has written it. */
+export interface ChainPoint {
+  readonly chain: string;
+  readonly sequence: number;
+  readonly position: string;
+}
+
+/** States that a restored database had, at its own `sequence` and `position`, the state from which the chain goes on at `from`. */
+export interface Continuation {
+  readonly from: ChainPoint;
+  readonly sequence: number;
+  readonly position: string;
+}
+
 /** The content of a workdir's note. */
 export interface Origin {
   /** The ids of the other sources from which a repair or a restore has made this one, oldest first. */
@@ -37,6 +52,8 @@ export interface Origin {
   readonly forkPoint?: ForkPoint | undefined;
   /** The earlier fork points that no chain of the present target has replaced, newest first. */
   readonly earlier?: readonly ForkPoint[] | undefined;
+  /** Set if the database was restored to the end of a chain (continuation.ts). */
+  readonly continuation?: Continuation | undefined;
 }
 
 /** What a chain records about the history before it. The fields stay valid when a prune removes earlier chains. */
@@ -87,6 +104,17 @@ export function decodeChainOrigin(json: unknown): ChainOrigin | undefined {
   };
 }
 
+function decodeContinuation(json: unknown): Continuation | undefined {
+  if (!isJsonObject(json) || !isJsonObject(json['from'])) return undefined;
+  const [own, from] = [json, json['from']].map(({ sequence, position }) =>
+    typeof sequence === 'number' && typeof position === 'string'
+      ? { sequence, position }
+      : undefined,
+  );
+  const chain = textOf(json['from']['chain']);
+  return own && from && chain !== undefined ? { from: { chain, ...from }, ...own } : undefined;
+}
+
 function readNote(fs: Fs, directory: string): JsonObject | undefined {
   try {
     return readObjectFile(fs, fs.join(directory, ORIGIN_NAME));
@@ -94,6 +122,13 @@ function readNote(fs: Fs, directory: string): JsonObject | undefined {
     if (!(error instanceof IoError)) throw error;
     return undefined;
   }
+}
+
+/** A run keeps the point at which it first opened a chain, so a follower that retries does not rewrite the note each time. */
+function isAlreadyNoted(noted: ForkPoint | undefined, next: FollowerFork): boolean {
+  if (noted?.chain !== next.chain) return false;
+  if (next.kind === 'stopped') return noted.kind === 'stopped' && noted.sequence === next.sequence;
+  return noted.kind === 'following' && noted.opened?.run === next.opened?.run;
 }
 
 /** Returns the identity of the database that has written the note of a workdir. */
@@ -131,6 +166,7 @@ export class OriginNote {
       ancestors: textsOf(ancestors),
       forkPoint: decodeForkPoint(departure),
       earlier: Array.isArray(earlier) ? earlier.flatMap((one) => decodeForkPoint(one) ?? []) : [],
+      continuation: decodeContinuation(fields['continuation']),
     };
   }
 
@@ -144,12 +180,13 @@ export class OriginNote {
     yield* this.#writeSteps(origin);
   }
 
-  *#writeSteps({ ancestors, forkPoint, earlier }: Origin): SyncSteps {
+  *#writeSteps({ ancestors, forkPoint, earlier, continuation }: Origin): SyncSteps {
     const text = jsonLine({
       database: this.#database,
       ancestors,
       departure: encodeForkPoint(forkPoint),
       earlier: earlier?.map(encodeForkPoint),
+      continuation,
     });
     yield* replaceTextSteps(this.#fs, this.#directory, ORIGIN_NAME, text);
   }
@@ -165,13 +202,13 @@ export class OriginNote {
 
   *#advanceSteps(forkPoint: FollowerFork, replaced: readonly string[]): SyncSteps {
     const before = this.read();
-    if (JSON.stringify(before?.forkPoint) === JSON.stringify(forkPoint)) return;
+    if (isAlreadyNoted(before?.forkPoint, forkPoint)) return;
     const earlier = [before?.forkPoint ?? [], before?.earlier ?? []]
       .flat()
       .filter((one) => one.chain !== forkPoint.chain && !replaced.includes(one.chain ?? ''))
       .slice(0, EARLIER_MAX);
     try {
-      yield* this.#writeSteps({ ancestors: before?.ancestors ?? [], forkPoint, earlier });
+      yield* this.#writeSteps({ ancestors: [], ...before, forkPoint, earlier });
     } catch (error) {
       if (!(error instanceof IoError)) throw error;
       this.#remove();

@@ -129,8 +129,11 @@ export interface ChangeSource {
   next(signal: AbortSignal): Promise<ChangeBatch>;
   /** Reports that the target has everything before `point`, so that the source may release that history. */
   stored(point: LogPoint): void;
-  /** Adds an ordinary full backup of the present state to the target. It runs concurrently with the other calls. */
-  fullBackup(signal: AbortSignal): Promise<unknown>;
+  /**
+   * Adds an ordinary full backup of the present state to the target. It runs concurrently with the other calls. If `isVerified` is true,
+   * a restore has verified the files that the backup can share.
+   */
+  fullBackup(signal: AbortSignal, isVerified?: boolean): Promise<unknown>;
 }
 
 /** The size of the keys and the value of a change. */

@@ -29,6 +29,7 @@ import type { FollowerStats } from '../../engine/backup-log-stats.js';
 import { mustNotEndEarly } from '../history/old-releases/early-ingests.js';
 import { FollowedTarget } from './followed-target.js';
 import { counterOf, LOG_FOLDER } from './layout.js';
+import { restoredPointOf } from '../history/continuation.js';
 import { isOfRestore } from '../history/fork-point.js';
 import type { OriginNote } from '../history/origin.js';
 import { Pause } from './pause.js';
@@ -157,7 +158,7 @@ class Follower implements LogFollower {
       signal: this.#abort.signal,
       fullBackupEveryMs: options.fullBackupEveryMs ?? Infinity,
       chain: () => this.#chain,
-      fullBackup: () => this.#fullBackup(),
+      fullBackup: (isVerified) => this.#fullBackup(isVerified),
       onChecked: () => this.#publish(),
       reopen: () => void (this.#writer = undefined),
       onError: (error) => this.#warn('full backup failed; will retry', error),
@@ -368,7 +369,11 @@ class Follower implements LogFollower {
     const newest = earlier.at(-1);
     const resumed = newest === undefined ? undefined : await this.#resume(newest);
     const writer = resumed ?? (await this.#begin(earlier));
-    await this.#options.originNote?.advance({ kind: 'following', chain: writer.chain }, earlier);
+    const opened = { run: this.#source.run ?? NO_RUN, sequence: writer.stored.sequence };
+    await this.#options.originNote?.advance(
+      { kind: 'following', chain: writer.chain, opened },
+      earlier,
+    );
     const isNew = writer.chain !== this.#chain;
     this.#writer = writer;
     this.#chain = writer.chain;
@@ -410,7 +415,7 @@ class Follower implements LogFollower {
       return undefined;
     }
     try {
-      await this.#source.resume(writer.stored, signal);
+      await this.#resumeSource(chain, writer);
       await this.#excludeUnproven(chain, writer.stored.sequence);
       return writer;
     } catch (error) {
@@ -418,6 +423,21 @@ class Follower implements LogFollower {
       await this.#gap(id, error as NokvError);
       return undefined;
     }
+  }
+
+  /** A restored database has a WAL of its own, so it resumes at the position that its restore has noted. */
+  async #resumeSource(chain: Chain, writer: ChainWriter): Promise<void> {
+    const { signal } = this.#abort;
+    const [store, source, tip] = [this.#store, this.#source.identity, writer.stored];
+    const continuation = this.#options.originNote?.read()?.continuation;
+    const restored = await restoredPointOf({ store, signal, source, chain, tip }, continuation);
+    await this.#source.resume(restored ?? tip, signal);
+    if (restored === undefined) return;
+    // The original may have had later writes that were never logged, so the log must not claim a state for the time in between.
+    const unknown = { afterMs: tip.checkpointMs, beforeMs: this.#env.clock.nowMs() };
+    await writer.add({ transactions: [], point: undefined, hasMore: true, unknown });
+    const fields = { target: store.location };
+    this.#env.log.write('info', 'restored database continues the change log', fields);
   }
 
   /** The source may have been rolled back to a state between the end of the log and a later full backup, which the log cannot notice. */
@@ -465,8 +485,8 @@ class Follower implements LogFollower {
     };
   }
 
-  async #fullBackup(): Promise<void> {
-    await this.#source.fullBackup(this.#abort.signal);
+  async #fullBackup(isVerified: boolean): Promise<void> {
+    await this.#source.fullBackup(this.#abort.signal, isVerified);
     this.#counts.fullBackups++;
     this.#env.log.write('debug', 'full backup for the change log taken', {
       target: this.#store.location,

@@ -14,6 +14,7 @@ import {
 } from './chunk.js';
 import { doubtText, joinWarnings } from '../history/doubts.js';
 import { earlyIngestBefore, withoutUndoneIngest } from '../history/old-releases/early-ingests.js';
+import { type LogEnd, logEndAt } from '../history/log-end.js';
 import { folderOf } from './layout.js';
 import { HoleFinder, holeWarning } from '../history/old-releases/sequence-holes.js';
 
@@ -41,6 +42,8 @@ export interface RestorePlan {
    * @throws CorruptionError if a chunk is missing, corrupt or misplaced; FormatError; the errors of the store
    */
   changes(options?: ReplayOptions): AsyncIterable<readonly LoggedChange[]>;
+  /** Returns the end of the chain, if the restored database may continue it. @throws (rejects) the errors of the store */
+  logEnd?(): Promise<LogEnd | undefined>;
 }
 
 /** The state that a restore from the log produces. */
@@ -91,6 +94,8 @@ export class Plan implements RestorePlan, LoggedState {
   readonly end: ChunkEnd;
   /** The path through the chain, newest folder first. Only its ends in each folder are kept, so that a long log needs little memory. */
   readonly #legs: { readonly last: ChunkInfo; from: number }[] = [];
+  /** The chunk that `end` belongs to, once `trace` has been called. */
+  #last: ClosedChunk | undefined;
 
   constructor(
     chain: Chain,
@@ -114,10 +119,15 @@ export class Plan implements RestorePlan, LoggedState {
   /** Chooses the chunks from the backup up to `last`. Returns false if the backup is not a base of that path. */
   async trace(last: ClosedChunk): Promise<boolean> {
     const { chain, backup } = this;
+    this.#last = last;
     const start = await traceBack(chain, last, backup, (chunk) => this.prepend(chunk));
     if (start === undefined) return false;
     for (const chunk of await earlyIngestBefore(chain, start, backup)) this.prepend(chunk);
     return true;
+  }
+
+  async logEnd(): Promise<LogEnd | undefined> {
+    return this.#last && (await logEndAt(this.chain, this.#last, this.timeMs));
   }
 
   prepend(chunk: ChunkInfo): void {

@@ -77,7 +77,7 @@ describe('a restore to a time', () => {
   it('is silent about logs that follow each other', async () => {
     const site = new Site();
     const firstMs = await site.run('/db', 'a');
-    await site.restore(LATEST, '/copy');
+    await site.restoreForNewChain('/copy');
     const secondMs = await site.run('/copy', 'b');
     expect(await site.answers({ at: firstMs })).toEqual(['a']);
     expect(await site.answers({ at: secondMs })).toEqual(['a b']);
@@ -105,14 +105,14 @@ describe('the latest state of a copy', () => {
     expect(await site.answers(LATEST)).toEqual(['a x y', 'a b']);
     expect(await site.answers({ at: 'latest', id: 1 })).toEqual(['a b', 'a x', 'a x y']);
     // A further restore inherits the omission.
-    await site.restore(LATEST, '/third');
+    await site.restoreForNewChain('/third');
     await site.run('/third', 'z');
     expect(await site.answers(LATEST)).toEqual(['a x y z', 'a b']);
     runBlocking(removeDirectorySteps(site.env.fs, '/third'));
-    await site.restore(LATEST, '/third');
+    await site.restoreForNewChain('/third');
     await site.run('/third');
     runBlocking(removeDirectorySteps(site.env.fs, '/copy'));
-    await site.restore(LATEST, '/copy');
+    await site.restoreForNewChain('/copy');
     await site.run('/copy');
     // This removes the log of the copy that has left the original.
     await site.prune(1);
@@ -153,7 +153,7 @@ describe('the latest state of a copy', () => {
     await site.run('/db', 'a');
     site.copy('/db', '/copy');
     runBlocking(removeDirectorySteps(site.env.fs, '/db'));
-    await site.restore(LATEST, '/db');
+    await site.restoreForNewChain('/db');
     await site.run('/db', 'b');
     await site.prune(1);
     const { put, close } = await site.open('/copy');
@@ -192,7 +192,7 @@ describe('the latest state of a copy', () => {
     const site = new Site();
     const timeMs = await site.run('/db', 'a');
     await site.run('/db', 'b');
-    await site.restore(LATEST, '/second');
+    await site.restoreForNewChain('/second');
     await site.run('/second', 'c');
     const store = await openTarget(site.nextProcess(), TARGET);
     for (const { id, source } of (await openChains(store)).chains)

@@ -137,6 +137,7 @@ describe('a database without a note', () => {
 describe('the stored form of a fork point', () => {
   it.each([
     ['following', '{"chain":"c"}'],
+    ['following', '{"chain":"c","opened":{"run":"r","sequence":3}}'],
     ['stopped', '{"chain":"c","sequence":0}'],
     ['time', '{"chain":"c","atMs":5}'],
     ['backup', '{"sequence":7,"backup":{"createdMs":5}}'],

@@ -1,5 +1,6 @@
 /** A machine with a backup target, on which tests play histories of a database and its copies. */
 import { openDb } from '../../../src/api/open.js';
+import { notedDatabase, OriginNote } from '../../../src/backup/history/origin.js';
 import { pruneWith } from '../../../src/backup/prune-backups.js';
 import { type RestoreOptions, restoreWith } from '../../../src/backup/restore/restore-workdir.js';
 import { createDbEnv, text, TINY } from '../../engine/db-fixture.js';
@@ -62,6 +63,14 @@ export class Site {
     const { warning } = await restoreWith(this.nextProcess(), TARGET, workdir, options, TINY);
     await using db = await openDb(this.nextProcess(), workdir, { ...TINY, readOnly: true });
     return { keys: Array.from(db.scan(), ({ key }) => text(key)).join(' '), warning };
+  }
+
+  /** Restores the latest state as releases up to 0.9.0 do, so that the follower of the workdir begins a new chain. */
+  async restoreForNewChain(workdir: string) {
+    await this.restore(LATEST, workdir);
+    const { fs } = this.env;
+    const note = new OriginNote(fs, workdir, notedDatabase(fs, workdir) ?? '');
+    await note.write({ ancestors: [], forkPoint: note.read()?.forkPoint });
   }
 
   /** Returns the keys of the restore, and those of each restore that its warning advises. */

@@ -4,7 +4,10 @@
  */
 import { Db } from '../../../../api/db.js';
 import { openMember } from '../../../../api/member-db.js';
+import { removeDirectorySteps } from '../../../../backup/restore/restore-directory.js';
+import { restoreWith } from '../../../../backup/restore/restore-workdir.js';
 import type { Env } from '../../../../base/env.js';
+import { runOffThread } from '../../../../base/files/sync-steps.js';
 import type { Prng } from '../../../../base/prng.js';
 import type { OpenOptions } from '../../../../engine/options.js';
 import { openFor } from '../../../../engine/recovery/recovery.js';
@@ -16,6 +19,7 @@ import { violationOf } from '../../../violation.js';
 import { scanRows } from '../../../workloads/values.js';
 import { EVENT_KINDS } from '../../../world/event-kind.js';
 import { type Program, SharedMachine } from '../../../world/shared-machine.js';
+import { TARGET } from '../backup-host.js';
 import { STEP_MS_MAX } from '../restores.js';
 import { SlowSyncs } from './slow-syncs.js';
 import { Timeline } from './timeline.js';
@@ -131,6 +135,18 @@ export class Application {
   /** @throws Violation */
   async closeAll(): Promise<void> {
     for (const instance of sample(this.#random, this.#instances)) await this.close(instance);
+  }
+
+  /** Kills all processes, deletes the workdir, and restores it from the target, as a container does on a new disk. @throws Violation */
+  async replaceWorkdir(at: number | 'latest'): Promise<void> {
+    for (const program of this.machine.programs) this.machine.kill(program);
+    const program = this.machine.start('restore');
+    await this.call(program, `the restore of ${at} in place`, async (env) => {
+      await runOffThread(removeDirectorySteps(env.fs, WORKDIR));
+      await restoreWith(env, TARGET, WORKDIR, { at }, ENGINE);
+    });
+    this.machine.kill(program);
+    this.#run.counts.restores++;
   }
 
   /** Kills `program` or the process of the owner, or cuts the power, as far as the plan allows. */

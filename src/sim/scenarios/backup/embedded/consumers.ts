@@ -81,6 +81,11 @@ export class Follower implements Consumer {
     this.checkpointMs = timeMs;
   }
 
+  /** Lets the next checkpoint come from a new base. */
+  allowNewBase(): void {
+    this.#mayNeedBase = () => true;
+  }
+
   async stop(): Promise<void> {
     if (this.#running === undefined) return;
     const { program, handle } = this.#running;

@@ -25,7 +25,7 @@ export class EmbeddedOperator {
   readonly #random: Prng;
   readonly #writer: Writer;
   readonly #follower: Follower;
-  readonly #watcher: Watcher;
+  #watcher: Watcher;
 
   constructor(run: SimRun, app: Application, audit: TimelineAudit) {
     this.#run = run;
@@ -46,6 +46,7 @@ export class EmbeddedOperator {
     const rounds: Step[] = [
       () => this.#work([this.#follower, this.#watcher]),
       () => this.#load(),
+      () => this.#redeploy(),
       () => this.#pause(this.#random.below(app.retentionMs / 2)),
       () => this.#pause(app.retentionMs + this.#random.below(2 * app.retentionMs)),
     ];
@@ -99,6 +100,31 @@ export class EmbeddedOperator {
     await this.#backUp();
     for (let left = 1 + random.below(3); left > 0; left--)
       await (random.chance(1, 4) ? app.crashDuring(60, ingest) : ingest());
+  }
+
+  /** Restores, follows and stops in quick succession. The log must go on without a new base, unless the restore has left out writes. */
+  async #redeploy(): Promise<void> {
+    const [app, follower, random] = [this.#app, this.#follower, this.#random];
+    await this.#watcher.stop();
+    await app.instance();
+    await follower.catchUp();
+    for (let left = 2 + random.below(2); left > 0; left--) {
+      const ending = pick(random, 'close', 'close', 'kill', 'rewind');
+      if (ending !== 'close') await follower.catchUp();
+      await this.#writer.batches();
+      if (ending === 'kill') await this.#run.pass(random.below(1500));
+      else await app.closeAll();
+      await app.replaceWorkdir(ending === 'rewind' ? follower.checkpointMs : 'latest');
+      // After an orderly close, the next process must find every write.
+      if (ending === 'close') app.timeline.noteRestore();
+      else app.timeline.notePowerLoss();
+      // A backup with writes that a power loss has taken back may lie beyond the end of the log.
+      if (ending === 'rewind' || app.timeline.losses > 0) follower.allowNewBase();
+      if (random.chance(1, 3)) await this.#writer.batches();
+      await follower.start();
+    }
+    // The tokens of a watch do not outlast a restore.
+    this.#watcher = new Watcher(this.#run, app);
   }
 
   /** Stops the follower for at least `ms`. The watch mostly stops too, because it would keep the history alive. */

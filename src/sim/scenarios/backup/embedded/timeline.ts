@@ -47,6 +47,8 @@ export class Timeline {
   #pending: Period | undefined;
   /** True if the power has failed since the database was last read. */
   #hasLostPower = false;
+  /** True if the database was restored since it was last read. */
+  #isRestored = false;
   #writes = 0;
 
   constructor(random: Prng, nowMs: () => number) {
@@ -61,7 +63,7 @@ export class Timeline {
 
   /** True if `resolve` must be called before the next write. */
   get isInDoubt(): boolean {
-    return this.#pending !== undefined || this.#hasLostPower;
+    return this.#pending !== undefined || this.#hasLostPower || this.#isRestored;
   }
 
   /** Draws the next write, whose keys begin with `prefix`. */
@@ -95,6 +97,11 @@ export class Timeline {
     this.#pending = undefined;
   }
 
+  /** Makes the next read check that a restore has lost no write. */
+  noteRestore(): void {
+    this.#isRestored = true;
+  }
+
   notePowerLoss(): void {
     this.#hasLostPower = true;
   }
@@ -103,7 +110,7 @@ export class Timeline {
   resolve(rows: FoundRows): void {
     const has = (state: State): boolean => differencesOf(rows, state.rows).length === 0;
     const [newest, hasLostPower] = [this.#pending ?? this.#current, this.#hasLostPower];
-    this.#hasLostPower = false;
+    this.#hasLostPower = this.#isRestored = false;
     if (has(newest.state)) return this.#continueWith(newest);
     if (!hasLostPower && has(this.#current.state)) return this.reject();
     let state = newest.state.parent;

@@ -1,0 +1,63 @@
+/**
+ * Decides how the follower of a restored database goes on. If the restore has reached the end of a chain, the database has the rows of
+ * that end, and its follower continues the same chain. The chain keeps its bases, so each new checkpoint can be restored at once, and
+ * earlier releases read and prune it like any other chain. In all other cases, the follower begins a chain with a new full backup.
+ */
+import type { ObjectStore } from '../../base/object-store.js';
+import { backupsOf, type FullBackup, readFullBackups } from '../log/bases.js';
+import { type Chain, chainIds } from '../log/chain.js';
+import type { LogPoint, SourceIdentity } from '../log/change-source.js';
+import type { Continuation } from './origin.js';
+
+export interface ResumedChain {
+  readonly store: ObjectStore;
+  readonly signal: AbortSignal;
+  readonly source: SourceIdentity;
+  readonly chain: Chain;
+  /** The point at the end of the chain. */
+  readonly tip: LogPoint;
+}
+
+/**
+ * Returns the point in the restored database's own WAL that stands for the end of a chain, or undefined if the database must not continue
+ * that chain. A position identifies one history up to one write, so an equal tip proves that nothing was logged since the restore.
+ * @throws (rejects) the errors of the store
+ */
+export async function restoredPointOf(
+  { store, signal, source, chain, tip }: ResumedChain,
+  continuation: Continuation | undefined,
+): Promise<LogPoint | undefined> {
+  if (continuation === undefined) return undefined;
+  const { from, sequence, position } = continuation;
+  const isSameTip =
+    from.chain === chain.id && from.sequence === tip.sequence && from.position === tip.position;
+  // The chain's object tells a restore whether the rows need a key.
+  if (!isSameTip || source.encrypted !== chain.source.encrypted) return undefined;
+  // A backup beyond the end of the log has writes that the database lacks. Only a new chain lets later restores report that.
+  const { backups } = await readFullBackups(store, signal);
+  const isBeyond = (one: FullBackup): boolean =>
+    one.sequence > tip.sequence && one.id > (chain.baseId ?? 0);
+  if (backupsOf(chain, backups).some(isBeyond)) return undefined;
+  return { checkpointMs: tip.checkpointMs, sequence, position };
+}
+
+/**
+ * True if a chain awaits its first base, and its database was restored from this target. That restore has verified every file which the
+ * base can share, so the base need not read them again. No write can be restored until the base exists.
+ * @throws (rejects) the errors of the store
+ */
+export async function sharesVerifiedFiles(
+  store: ObjectStore,
+  { origin, baseId }: Chain,
+  backups: readonly FullBackup[],
+  signal: AbortSignal,
+): Promise<boolean> {
+  const point = origin?.forkPoint;
+  if (baseId !== undefined) return false;
+  if (point?.kind === 'time') return (await chainIds(store, signal)).includes(point.chain);
+  if (point?.kind !== 'backup') return false;
+  return backups.some(
+    ({ createdMs, sequence }) =>
+      createdMs === point.backup.createdMs && sequence === point.sequence,
+  );
+}

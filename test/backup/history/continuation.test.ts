@@ -1,0 +1,198 @@
+/** A database that was restored to the end of a log continues that log. After any other restore, its first backup reads no shared file. */
+import { describe, expect, it } from 'vitest';
+import { openDb } from '../../../src/api/open.js';
+import { describeWith } from '../../../src/backup/list-backups.js';
+import { chainIds } from '../../../src/backup/log/chain.js';
+import { removeDirectorySteps } from '../../../src/backup/restore/restore-directory.js';
+import { type RestoreOptions, restoreWith } from '../../../src/backup/restore/restore-workdir.js';
+import { openTarget } from '../../../src/backup/target/target.js';
+import { verifyWith } from '../../../src/backup/verify-backups.js';
+import { runBlocking } from '../../../src/base/files/sync-steps.js';
+import { SYSTEM_FAMILY } from '../../../src/requests/families.js';
+import { text, TINY } from '../../engine/db-fixture.js';
+import { drive } from '../log/log-fixture.js';
+import { DAY_MS, LATEST, Site, TARGET } from './site-fixture.js';
+
+/** Loses the disk of /db, and restores it. */
+async function redeploy(site: Site, options: RestoreOptions = LATEST) {
+  runBlocking(removeDirectorySteps(site.nextProcess().fs, '/db'));
+  return site.restore(options, '/db');
+}
+
+async function countsOf(site: Site): Promise<{ chains: number; backups: number }> {
+  const chains = await chainIds(await openTarget(site.env, TARGET), undefined);
+  return { chains: chains.length, backups: (await describeWith(site.env, TARGET)).backups.length };
+}
+
+/** Takes a full backup of /db, and returns whether the log turns each full backup into the next one. */
+async function replays(site: Site): Promise<boolean[] | undefined> {
+  const { db, follow, close } = await site.open('/db');
+  await follow();
+  await db.backup(TARGET);
+  await close();
+  const report = await verifyWith(site.nextProcess(), TARGET, { replay: true, tempDirectory: '/' });
+  return report.replay?.stretches.map(({ isEqual }) => isEqual);
+}
+
+/** Kills a program whose last chunk has the writes of `write`, which are later than the last checkpoint. */
+async function killWhileBusy(
+  site: Site,
+  write: (db: Awaited<ReturnType<typeof openDb>>) => Promise<unknown>,
+) {
+  const { db, put, follow } = await site.open('/db');
+  const checkpoint = await follow();
+  await db.put('changed', 'old', { ttlMs: DAY_MS });
+  await put('deleted');
+  await checkpoint();
+  const { clock } = site.env;
+  const chunks = (): number => site.env.fs.paths().filter((one) => one.endsWith('.chunk')).length;
+  const before = chunks();
+  // The follower's next poll is due in the millisecond of the writes.
+  clock.advance(5000);
+  await write(db);
+  while (chunks() === before) await clock.run(0);
+}
+
+describe('a database that was restored to the end of the log', () => {
+  it('continues that log through several deployments, without a full backup', async () => {
+    const site = new Site();
+    const times = [await site.run('/db', 'a')];
+    for (const key of ['b', 'c', 'd']) {
+      expect((await redeploy(site)).warning).toBeUndefined();
+      times.push(await site.run('/db', key));
+      await site.prune(1);
+    }
+    expect(await countsOf(site)).toEqual({ chains: 1, backups: 1 });
+    const answers = [];
+    for (const at of times) answers.push(...(await site.answers({ at })));
+    expect(answers).toEqual(['a', 'a b', 'a b c', 'a b c d']);
+    expect(await replays(site)).toEqual([true]);
+  });
+
+  it('logs the writes that it takes before it follows', async () => {
+    const site = new Site();
+    await site.run('/db', 'a');
+    await redeploy(site);
+    const { db, put, close } = await site.open('/db');
+    await put('early');
+    await db.flush();
+    await close();
+    await site.run('/db', 'late');
+    expect(await site.answers(LATEST)).toEqual(['a early late']);
+    expect(await countsOf(site)).toEqual({ chains: 1, backups: 1 });
+  });
+
+  it('goes on after the sequence numbers of unlogged writes', async () => {
+    const site = new Site();
+    const { db, put, follow, close } = await site.open('/db');
+    await follow();
+    for (let i = 0; i < 20; i++) await db.put('unlogged', '1', { columnFamily: SYSTEM_FAMILY });
+    await put('a');
+    await close();
+    await redeploy(site);
+    await site.run('/db', 'b');
+    expect(await site.answers(LATEST)).toEqual(['a b']);
+    expect(await countsOf(site)).toEqual({ chains: 1, backups: 1 });
+  });
+
+  it('claims no state for the time in which the original may have had more writes', async () => {
+    const site = new Site();
+    const { put, follow } = await site.open('/db');
+    await follow();
+    await put('lost');
+    const at = site.env.clock.nowMs();
+    await redeploy(site);
+    await site.run('/db', 'b');
+    await expect(site.restore({ at })).rejects.toMatchObject({ code: 'NOKV_NOT_FOUND' });
+    expect(await site.answers(LATEST)).toEqual(['b']);
+  });
+
+  it('undoes the logged writes after the last checkpoint, which it never had', async () => {
+    const site = new Site();
+    await killWhileBusy(site, (db) =>
+      db.batch([
+        { type: 'put', key: 'added', value: 'new' },
+        { type: 'put', key: 'changed', value: 'new' },
+        { type: 'del', key: 'deleted' },
+      ]),
+    );
+    expect((await redeploy(site)).keys).toBe('changed deleted');
+    await site.run('/db', 'later');
+    expect(await countsOf(site)).toEqual({ chains: 1, backups: 1 });
+    expect(await redeploy(site)).toEqual({ keys: 'changed deleted later', warning: undefined });
+    {
+      await using db = await openDb(site.nextProcess(), '/db', { ...TINY, readOnly: true });
+      expect(Array.from(db.scan(), ({ value }) => text(value))).toEqual(['old', '1', '1']);
+    }
+    expect(await replays(site)).toEqual([true]);
+  });
+
+  it('is named by a warning if the killed original comes back with higher sequence numbers', async () => {
+    const site = new Site();
+    const { put, follow } = await site.open('/db');
+    await follow();
+    await put('a', 'a', 'a', 'a', 'a');
+    await site.restore(LATEST, '/copy');
+    await site.run('/copy', 'x');
+    await site.run('/db');
+    expect(await site.answers(LATEST)).toEqual(['a', 'x']);
+  });
+
+  it('is refused by no later restore if its own restore was interrupted', async () => {
+    const site = new Site();
+    await site.run('/db', 'a');
+    const env = site.nextProcess();
+    env.fs.injectFault({ op: 'rename', path: 'restoring.tmp/CURRENT', nth: 2, errno: 'EIO' });
+    await expect(restoreWith(env, TARGET, '/copy', LATEST, TINY)).rejects.toMatchObject({
+      code: 'NOKV_IO',
+    });
+    expect((await site.restore(LATEST, '/copy')).keys).toBe('a');
+  });
+});
+
+describe('a restored database begins a new log', () => {
+  it('if a range was deleted after the last checkpoint', async () => {
+    const site = new Site();
+    await killWhileBusy(site, (db) => db.clear({ gte: 'c', lt: 'e' }));
+    await redeploy(site);
+    await site.run('/db', 'later');
+    expect(await countsOf(site)).toEqual({ chains: 2, backups: 2 });
+    expect(await site.answers(LATEST)).toEqual(['changed deleted later']);
+  });
+
+  it('if another copy has continued the log first', async () => {
+    const site = new Site();
+    await site.run('/db', 'a');
+    await site.restore(LATEST, '/first');
+    await site.restore(LATEST, '/second');
+    await site.run('/first', 'x');
+    await site.run('/second', 'y');
+    expect(await site.answers(LATEST)).toEqual(['a y', 'a x']);
+  });
+
+  it.each<[string, boolean, (timeMs: number) => RestoreOptions]>([
+    ['an earlier time', false, (at) => ({ at })],
+    ['a full backup alone', false, () => ({ id: 1 })],
+    ['a gap without a restore', true, () => ({})],
+  ])('after %s, and reads the shared files again: %s', async (_, isRead, optionsAt) => {
+    const site = new Site();
+    const first = await site.open('/db');
+    await first.put('a');
+    const timeMs = await (await first.follow())();
+    await first.put('b');
+    await first.close();
+    if (isRead) site.env.clock.jumpWall(30 * DAY_MS);
+    else await redeploy(site, optionsAt(timeMs));
+    const { db, put, close } = await site.open('/db');
+    await put('c');
+    await db.flush();
+    const { fs, clock } = site.env;
+    const [shared] = fs.list(`${TARGET}/files`);
+    const fault = fs.injectFault({ op: 'read', path: `${TARGET}/files/${shared}`, errno: 'EIO' });
+    await drive(clock, (await db.followBackup(TARGET, { link: false })).checkpoint());
+    fault.cancel();
+    await close();
+    expect([fault.hits > 0, (await countsOf(site)).chains]).toEqual([isRead, 2]);
+    expect((await site.restore(LATEST)).keys).toBe(isRead ? 'a b c' : 'a c');
+  });
+});
