@@ -14,7 +14,7 @@ import { ThrottledLog } from '../../base/throttled-log.js';
 import { ensureTarget } from '../target/target.js';
 import { BaseKeeper } from './base-keeper.js';
 import { backupsOf, isSameSource, readFullBackups } from './bases.js';
-import { originOfChain } from './chain-origin.js';
+import { originOfChain } from '../history/chain-origin.js';
 import {
   ChainWriter,
   CHUNK_BYTES_MAX,
@@ -26,10 +26,12 @@ import { Chain, chainIds } from './chain.js';
 import { BATCH_BYTES, type ChangeSource } from './change-source.js';
 import { NO_RUN } from './chunk.js';
 import type { FollowerStats } from '../../engine/backup-log-stats.js';
-import { mustNotEndEarly } from './early-ingests.js';
+import { mustNotEndEarly } from '../history/old-releases/early-ingests.js';
 import { FollowedTarget } from './followed-target.js';
 import { counterOf, LOG_FOLDER } from './layout.js';
-import { isOfRestore, type OriginNote } from './origin.js';
+import { restoredPointOf } from '../history/continuation.js';
+import { isOfRestore } from '../history/fork-point.js';
+import type { OriginNote } from '../history/origin.js';
 import { Pause } from './pause.js';
 
 /** An embedded database yields small batches. They fill a chunk to this size, so that the follower keeps up on a slow disk. */
@@ -158,7 +160,7 @@ class Follower implements LogFollower {
       signal: this.#abort.signal,
       fullBackupEveryMs: options.fullBackupEveryMs ?? Infinity,
       chain: () => this.#chain,
-      fullBackup: () => this.#fullBackup(),
+      fullBackup: (isVerified) => this.#fullBackup(isVerified),
       onChecked: () => this.#publish(),
       reopen: () => void (this.#writer = undefined),
       onError: (error) => this.#warn('full backup failed; will retry', error),
@@ -234,10 +236,11 @@ class Follower implements LogFollower {
       // The origin file records the last logged sequence number, so a copy of this workdir can detect later writes of the original.
       // The follower ends before the file is durable, or it would log later changes meanwhile.
       if (this.#writer !== undefined)
-        noting = this.#options.originNote?.advance(
-          this.#writer.chain,
-          this.#writer.stored.sequence,
-        );
+        noting = this.#options.originNote?.advance({
+          kind: 'stopped',
+          chain: this.#writer.chain,
+          sequence: this.#writer.stored.sequence,
+        });
     } finally {
       timer.cancel();
       this.#end();
@@ -368,7 +371,11 @@ class Follower implements LogFollower {
     const newest = earlier.at(-1);
     const resumed = newest === undefined ? undefined : await this.#resume(newest);
     const writer = resumed ?? (await this.#begin(earlier));
-    await this.#options.originNote?.advance(writer.chain, undefined, earlier);
+    const opened = { run: this.#source.run ?? NO_RUN, sequence: writer.stored.sequence };
+    await this.#options.originNote?.advance(
+      { kind: 'following', chain: writer.chain, opened },
+      earlier,
+    );
     const isNew = writer.chain !== this.#chain;
     this.#writer = writer;
     this.#chain = writer.chain;
@@ -410,7 +417,7 @@ class Follower implements LogFollower {
       return undefined;
     }
     try {
-      await this.#source.resume(writer.stored, signal);
+      await this.#resumeSource(chain, writer);
       await this.#excludeUnproven(chain, writer.stored.sequence);
       return writer;
     } catch (error) {
@@ -418,6 +425,21 @@ class Follower implements LogFollower {
       await this.#gap(id, error as NokvError);
       return undefined;
     }
+  }
+
+  /** A restored database has a WAL of its own, so it resumes at the position that its restore has noted. */
+  async #resumeSource(chain: Chain, writer: ChainWriter): Promise<void> {
+    const { signal } = this.#abort;
+    const [store, source, tip] = [this.#store, this.#source.identity, writer.stored];
+    const continuation = this.#options.originNote?.read()?.continuation;
+    const restored = await restoredPointOf({ store, signal, source, chain, tip }, continuation);
+    await this.#source.resume(restored ?? tip, signal);
+    if (restored === undefined) return;
+    // The original may have had later writes that were never logged, so the log must not claim a state for the time in between.
+    const unknown = { afterMs: tip.checkpointMs, beforeMs: this.#env.clock.nowMs() };
+    await writer.add({ transactions: [], point: undefined, hasMore: true, unknown });
+    const fields = { target: store.location };
+    this.#env.log.write('info', 'restored database continues the change log', fields);
   }
 
   /** The source may have been rolled back to a state between the end of the log and a later full backup, which the log cannot notice. */
@@ -440,7 +462,7 @@ class Follower implements LogFollower {
     this.#counts.gaps++;
     this.#lastError = message;
     const fields = { target: this.#store.location, message };
-    if (!isOfRestore(this.#options.originNote?.read()?.departure))
+    if (!isOfRestore(this.#options.originNote?.read()?.forkPoint))
       this.#env.log.write('warn', 'change log has a gap; a new full backup follows', fields);
     else
       this.#env.log.write('info', 'restored database begins a new change log', {
@@ -465,8 +487,8 @@ class Follower implements LogFollower {
     };
   }
 
-  async #fullBackup(): Promise<void> {
-    await this.#source.fullBackup(this.#abort.signal);
+  async #fullBackup(isVerified: boolean): Promise<void> {
+    await this.#source.fullBackup(this.#abort.signal, isVerified);
     this.#counts.fullBackups++;
     this.#env.log.write('debug', 'full backup for the change log taken', {
       target: this.#store.location,

@@ -21,7 +21,7 @@ export const CORRUPT_DIRECTORY = 'corrupt';
 export const SET_ASIDE_SUFFIX = '.set-aside';
 /** Logs that are kept for watchers. */
 export const CHANGES_DIRECTORY = 'changes';
-/** In CHANGES_DIRECTORY, the note of which change log the database continues (backup/log/origin.ts). */
+/** In CHANGES_DIRECTORY, the note of which change log the database continues (backup/history/origin.ts). */
 export const ORIGIN_NAME = 'origin.json';
 /** In CHANGES_DIRECTORY, the times of the last full backup and of the end of the change log (backup/time-notes.ts). */
 export const LAST_BACKUP_NAME = 'last-backup.json';

@@ -3,7 +3,8 @@
  * identities do not show how the chains of a target are related. A workdir therefore notes which logged changes it has, in
  * `changes/origin.json`. From that note, a follower computes the origin of each chain that it begins (chain-origin.ts).
  *
- * An origin never decides which changes a restore applies. It selects a source for "latest", and it tells which changes a state lacks.
+ * An origin never decides which changes a restore applies. It selects a source for "latest", tells which changes a state lacks, and lets
+ * a restored database continue its chain.
  * A missing or malformed origin therefore counts as unknown. Releases up to 0.8.0 ignore both records.
  */
 import type { Fs } from '../../base/env.js';
@@ -17,38 +18,46 @@ import {
 import { replaceTextSteps } from '../../base/files/replace-file.js';
 import { runOffThread, type SyncSteps } from '../../base/files/sync-steps.js';
 import { CHANGES_DIRECTORY, ORIGIN_NAME } from '../../engine/files/file-names.js';
+import {
+  decodeForkPoint,
+  encodeForkPoint,
+  type FollowerFork,
+  type ForkPoint,
+  isOfRestore,
+} from './fork-point.js';
 
 /** A history forgets its oldest ancestors beyond this number. */
 const ANCESTORS_MAX = 100;
-/** A note forgets its oldest departures from other targets beyond this number. */
+/** A note forgets its oldest fork points from other targets beyond this number. */
 const EARLIER_MAX = 16;
 
-/**
- * The point at which a database has left the log. The fields show how it did:
- *
- *   chain                a follower is running, or was killed
- *   chain, sequence      a follower has stopped at this sequence number
- *   chain, atMs          the database was restored to this time
- *   backup, sequence     the database was restored from this full backup alone; `chain` is then the last chain of the backed-up database
- */
-export interface Departure {
-  readonly chain?: string | undefined;
-  readonly sequence?: number | undefined;
-  readonly atMs?: number | undefined;
-  readonly backup?: { readonly createdMs: number; readonly run: string | undefined } | undefined;
+/** A point of a chain. `position` is a token of the database that has written it. */
+export interface ChainPoint {
+  readonly chain: string;
+  readonly sequence: number;
+  readonly position: string;
+}
+
+/** States that a restored database had, at its own `sequence` and `position`, the state from which the chain goes on at `from`. */
+export interface Continuation {
+  readonly from: ChainPoint;
+  readonly sequence: number;
+  readonly position: string;
 }
 
 /** The content of a workdir's note. */
 export interface Origin {
   /** The ids of the other sources from which a repair or a restore has made this one, oldest first. */
   readonly ancestors: readonly string[];
-  readonly departure?: Departure | undefined;
-  /** The earlier departures that no chain of the present target has replaced, newest first. */
-  readonly earlier?: readonly Departure[] | undefined;
+  readonly forkPoint?: ForkPoint | undefined;
+  /** The earlier fork points that no chain of the present target has replaced, newest first. */
+  readonly earlier?: readonly ForkPoint[] | undefined;
+  /** Set if the database was restored to the end of a chain (continuation.ts). */
+  readonly continuation?: Continuation | undefined;
 }
 
 /** What a chain records about the history before it. The fields stay valid when a prune removes earlier chains. */
-export interface ChainOrigin extends Pick<Origin, 'ancestors' | 'departure'> {
+export interface ChainOrigin extends Pick<Origin, 'ancestors' | 'forkPoint'> {
   /** The lowest counter that a chain of this source or of an ancestor has had in the target. */
   readonly firstCounter: number;
   /** The sequence number at which the chain began. */
@@ -57,15 +66,12 @@ export interface ChainOrigin extends Pick<Origin, 'ancestors' | 'departure'> {
   readonly lacks: readonly string[] | undefined;
 }
 
-export const isOfRestore = (departure: Departure | undefined): boolean =>
-  (departure?.atMs ?? departure?.backup) !== undefined;
-
-/** Returns the departure in a note that names one of these chains. Otherwise it returns that of a restore, or else the newest one. */
-export function departureFrom(
+/** Returns the fork point in a note that names one of these chains. Otherwise it returns that of a restore, or else the newest one. */
+export function forkPointIn(
   note: Origin | undefined,
   ids: ReadonlySet<string>,
-): Departure | undefined {
-  const all = [note?.departure, ...(note?.earlier ?? [])];
+): ForkPoint | undefined {
+  const all = [note?.forkPoint, ...(note?.earlier ?? [])];
   return all.find((one) => ids.has(one?.chain ?? '')) ?? all.find(isOfRestore) ?? all[0];
 }
 
@@ -79,27 +85,34 @@ const numberOf = (json: unknown): number | undefined =>
 const textsOf = (json: unknown): string[] =>
   Array.isArray(json) ? json.flatMap((item) => textOf(item) ?? []) : [];
 
-/** Decodes the field `departure` of a note or of a backup's record. */
-export function departureOf(json: unknown): Departure | undefined {
-  if (!isJsonObject(json)) return undefined;
-  const { createdMs, run } = isJsonObject(json['backup']) ? json['backup'] : ({} as JsonObject);
-  const backup = typeof createdMs === 'number' ? { createdMs, run: textOf(run) } : undefined;
-  const chain = textOf(json['chain']);
-  if (chain === undefined && backup === undefined) return undefined;
-  return { chain, sequence: numberOf(json['sequence']), atMs: numberOf(json['atMs']), backup };
+/** Returns the field `origin` of a chain's object. */
+export function encodeChainOrigin(origin: ChainOrigin): object {
+  const { lacks, forkPoint, sequence, ancestors, firstCounter } = origin;
+  return { lacks, departure: encodeForkPoint(forkPoint), sequence, ancestors, firstCounter };
 }
 
 /** Decodes the field `origin` of a chain's object. */
-export function chainOriginOf(json: unknown): ChainOrigin | undefined {
+export function decodeChainOrigin(json: unknown): ChainOrigin | undefined {
   if (!isJsonObject(json) || typeof json['firstCounter'] !== 'number') return undefined;
   const { ancestors, departure, firstCounter, sequence, lacks } = json;
   return {
     ancestors: textsOf(ancestors),
-    departure: departureOf(departure),
+    forkPoint: decodeForkPoint(departure),
     firstCounter,
     sequence: numberOf(sequence),
     lacks: Array.isArray(lacks) ? textsOf(lacks) : undefined,
   };
+}
+
+function decodeContinuation(json: unknown): Continuation | undefined {
+  if (!isJsonObject(json) || !isJsonObject(json['from'])) return undefined;
+  const [own, from] = [json, json['from']].map(({ sequence, position }) =>
+    typeof sequence === 'number' && typeof position === 'string'
+      ? { sequence, position }
+      : undefined,
+  );
+  const chain = textOf(json['from']['chain']);
+  return own && from && chain !== undefined ? { from: { chain, ...from }, ...own } : undefined;
 }
 
 function readNote(fs: Fs, directory: string): JsonObject | undefined {
@@ -109,6 +122,13 @@ function readNote(fs: Fs, directory: string): JsonObject | undefined {
     if (!(error instanceof IoError)) throw error;
     return undefined;
   }
+}
+
+/** A run keeps the point at which it first opened a chain, so a follower that retries does not rewrite the note each time. */
+function isAlreadyNoted(noted: ForkPoint | undefined, next: FollowerFork): boolean {
+  if (noted?.chain !== next.chain) return false;
+  if (next.kind === 'stopped') return noted.kind === 'stopped' && noted.sequence === next.sequence;
+  return noted.kind === 'following' && noted.opened?.run === next.opened?.run;
 }
 
 /** Returns the identity of the database that has written the note of a workdir. */
@@ -144,45 +164,51 @@ export class OriginNote {
     const { ancestors, departure, earlier } = fields;
     return {
       ancestors: textsOf(ancestors),
-      departure: departureOf(departure),
-      earlier: Array.isArray(earlier) ? earlier.flatMap((one) => departureOf(one) ?? []) : [],
+      forkPoint: decodeForkPoint(departure),
+      earlier: Array.isArray(earlier) ? earlier.flatMap((one) => decodeForkPoint(one) ?? []) : [],
+      continuation: decodeContinuation(fields['continuation']),
     };
   }
 
   /** @throws (rejects) IoError */
   write(origin: Origin): Promise<void> {
-    return this.#run(this.#writeSteps(origin));
+    return this.#run(this.#createSteps(origin));
   }
 
-  *#writeSteps({ ancestors, departure, earlier }: Origin): SyncSteps {
+  *#createSteps(origin: Origin): SyncSteps {
     this.#fs.makeDirectory(this.#directory);
-    const text = jsonLine({ database: this.#database, ancestors, departure, earlier });
+    yield* this.#writeSteps(origin);
+  }
+
+  *#writeSteps({ ancestors, forkPoint, earlier, continuation }: Origin): SyncSteps {
+    const text = jsonLine({
+      database: this.#database,
+      ancestors,
+      departure: encodeForkPoint(forkPoint),
+      earlier: earlier?.map(encodeForkPoint),
+      continuation,
+    });
     yield* replaceTextSteps(this.#fs, this.#directory, ORIGIN_NAME, text);
   }
 
   /**
-   * Records that the database has the changes of a chain, up to `sequence` if that is given. `replaced` lists the chains of the same
-   * target, whose departures this one replaces. The log must go on when the database's own disk is full, so a failure only removes the
-   * outdated note.
+   * Records that the database has the changes of a chain up to a fork point. `replaced` lists the chains of the same
+   * target, whose fork points this one replaces. The log must go on when the database's own disk is full, so a failure only removes the
+   * outdated note. This method creates no directory, because that would bring back a deleted workdir, which a restore then refuses.
    */
-  advance(chain: string, sequence?: number, replaced: readonly string[] = []): Promise<void> {
-    return this.#run(this.#advanceSteps(chain, sequence, replaced));
+  advance(forkPoint: FollowerFork, replaced: readonly string[] = []): Promise<void> {
+    return this.#run(this.#advanceSteps(forkPoint, replaced));
   }
 
-  *#advanceSteps(
-    chain: string,
-    sequence: number | undefined,
-    replaced: readonly string[],
-  ): SyncSteps {
+  *#advanceSteps(forkPoint: FollowerFork, replaced: readonly string[]): SyncSteps {
     const before = this.read();
-    const departure = { chain, sequence };
-    if (JSON.stringify(before?.departure) === JSON.stringify(departure)) return;
-    const earlier = [before?.departure ?? [], before?.earlier ?? []]
+    if (isAlreadyNoted(before?.forkPoint, forkPoint)) return;
+    const earlier = [before?.forkPoint ?? [], before?.earlier ?? []]
       .flat()
-      .filter((one) => one.chain !== chain && !replaced.includes(one.chain ?? ''))
+      .filter((one) => one.chain !== forkPoint.chain && !replaced.includes(one.chain ?? ''))
       .slice(0, EARLIER_MAX);
     try {
-      yield* this.#writeSteps({ ancestors: before?.ancestors ?? [], departure, earlier });
+      yield* this.#writeSteps({ ancestors: [], ...before, forkPoint, earlier });
     } catch (error) {
       if (!(error instanceof IoError)) throw error;
       this.#remove();
