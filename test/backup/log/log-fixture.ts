@@ -25,8 +25,8 @@ export async function drive<T>(clock: SimClock, work: Promise<T>): Promise<T> {
 }
 
 /** Advances the clock in steps, which leave a follower the turns of the event loop that it needs to keep up. */
-export async function pass(clock: SimClock, ms: number): Promise<void> {
-  for (let done = 0; done < ms; done += 50) await clock.run(50);
+export async function pass(clock: SimClock, ms: number, turnMs = 50): Promise<void> {
+  for (let done = 0; done < ms; done += turnMs) await clock.run(turnMs);
 }
 
 export const DOWN = new IoError(

@@ -81,7 +81,8 @@ it('stores a backlog without waiting for the head, and reports it only after the
   await checkpoint(follower);
   const before = store.chunks().length;
   backlog = 3;
-  await pass(clock, 1500);
+  // The encoding of a large chunk takes several turns of the event loop.
+  await pass(clock, 1500, 10);
   expect(store.chunks()).toHaveLength(before + 3);
   const lastMs = cluster.history.at(-1)!.timeMs;
   expect(follower.stats().checkpointMs).toBeLessThan(lastMs - 1);
