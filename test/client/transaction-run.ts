@@ -85,6 +85,7 @@ export class TransactionRun {
         keyBytes: (_, key) => Buffer.from(key as string),
         read,
         readFirst: (name, family, keys) => read(name, family, keys, undefined),
+        validate: () => Promise.resolve(undefined),
         hold: () => undefined,
         release: () => undefined,
       },
