@@ -76,11 +76,9 @@ export class PdLink implements Pd, PdRequestOwner {
   #idle: PdRequest[] = [];
   #isRetryDue = false;
   #isClosed = false;
+  #readLoad: (() => StoreLoad) | undefined = undefined;
 
-  /** Starts to connect at once, and reconnects until `close`. The addresses must be valid for `addressOf`. */ #readLoad:
-    | (() => StoreLoad)
-    | undefined = undefined;
-
+  /** Starts to connect at once, and reconnects until `close`. The addresses must be valid for `addressOf`. */
   constructor(env: Env, options: PdLinkOptions) {
     const { addresses, identity, records, timestampMs = TIMESTAMP_MS } = options;
     this.#onReported = options.onReported;
