@@ -30,7 +30,13 @@ export class Db extends EncodedDb {
    * @throws NOKV_IO or NOKV_NO_SPACE if the target cannot be written.
    */
   backup(directory: string, options?: BackupOptions): Promise<BackupResult> {
-    return createBackup(this.parts, () => this.refresh(), directory, options);
+    return createBackup(
+      this.parts,
+      () => this.refresh(),
+      directory,
+      options,
+      this.options.readOnly,
+    );
   }
 
   /**

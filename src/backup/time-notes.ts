@@ -8,6 +8,7 @@
  */
 import type { Env, Fs } from '../base/env.js';
 import { IoError, NokvError } from '../base/errors.js';
+import { OWNER_ONLY } from '../base/files/file-access.js';
 import { jsonLine, readObjectFile } from '../base/files/json-file.js';
 import { writeDraftSteps } from '../base/files/replace-file.js';
 import { runOffThread, type SyncSteps } from '../base/files/sync-steps.js';
@@ -67,19 +68,30 @@ function* writeSteps(fs: Fs, of: NotedDatabase, name: NoteName, timeMs: number):
   // The database may have been deleted during the backup, and the note must not create its directory again.
   if (fs.stat(current) === undefined) return;
   const directory = fs.join(workdir, CHANGES_DIRECTORY);
-  if (fs.stat(directory) === undefined) makeOwnersDirectory(fs, directory, current);
+  if (fs.stat(directory) === undefined) makeOwnersDirectory(fs, workdir, directory, current);
   const draft = fs.join(directory, `${name}.tmp`);
   const bytes = Buffer.from(jsonLine({ database, workdir, timeMs }));
   yield* writeDraftSteps(fs, draft, bytes, current);
   fs.rename(draft, fs.join(directory, name));
 }
 
-/** The owner of the database could not keep its change history in a directory that the backup job of another user has created. */
-function makeOwnersDirectory(fs: Fs, directory: string, current: string): void {
+/**
+ * The owner of the database could not keep its change history in a directory that the backup job of another user has created. The
+ * directory gets the group and the mode of the workdir, because the umask of that job could lock out the other readers of the database.
+ */
+function makeOwnersDirectory(fs: Fs, workdir: string, directory: string, current: string): void {
   fs.makeDirectory(directory);
-  if (fs.accessOf?.(directory)?.uid === fs.accessOf?.(current)?.uid) return;
-  fs.removeDirectory(directory);
-  throw new IoError({ op: 'mkdir', path: directory, errno: 'EACCES' });
+  const [made, parent] = [fs.accessOf?.(directory), fs.accessOf?.(workdir)];
+  if (made === undefined || parent === undefined) return;
+  if (made.uid !== fs.accessOf?.(current)?.uid) {
+    fs.removeDirectory(directory);
+    throw new IoError({ op: 'mkdir', path: directory, errno: 'EACCES' });
+  }
+  fs.setAccess?.(directory, {
+    uid: made.uid,
+    gid: parent.gid,
+    mode: parent.mode | OWNER_ONLY.mode,
+  });
 }
 
 /** Notes the checkpoints of a database's follower, one write at a time. */

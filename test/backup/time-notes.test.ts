@@ -1,6 +1,11 @@
 /** Tests the notes from which the doctor learns how far the backups of a workdir reach. */
-import { expect, it } from 'vitest';
+import { chmodSync, mkdtempSync, readdirSync, realpathSync, rmSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
 import type { Db } from '../../src/api/open.js';
+import { backupWorkdir } from '../../src/backup/backups.js';
+import { open } from '../../src/index.js';
 import { readTimeNote } from '../../src/backup/time-notes.js';
 import { LAST_BACKUP_NAME, LAST_CHECKPOINT_NAME } from '../../src/engine/files/file-names.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
@@ -21,6 +26,30 @@ it('notes a full backup, for this database alone, and keeps the note over an ope
   expect(notesOf(next.db, env)).toEqual([createdMs, undefined]);
   expect(notesOf(next.db, env, { database: 'another' })).toEqual([undefined, undefined]);
 });
+
+it('writes nothing to the workdir of a read-only database', async () => {
+  const { db, env } = await openOn();
+  await db.close();
+  const before = env.fs.list('/db');
+  const reader = await openOn(env.fs, 2, { readOnly: true });
+  expect(await reader.db.backup(BACKUPS)).toMatchObject({ id: 1 });
+  expect(env.fs.list('/db')).toEqual(before);
+});
+
+it.skipIf(process.platform === 'win32')(
+  'creates the directory of the notes as open as the workdir, whatever the umask of the backup job',
+  async () => {
+    const home = realpathSync(mkdtempSync(join(tmpdir(), 'nokv-notes-')));
+    onTestFinished(() => rmSync(home, { recursive: true }));
+    const workdir = join(home, 'db');
+    await (await open(workdir)).close();
+    chmodSync(workdir, 0o755);
+    const umask = process.umask(0o077);
+    await backupWorkdir(workdir, join(home, 'backups')).finally(() => process.umask(umask));
+    expect(readdirSync(join(workdir, 'changes'))).toEqual([LAST_BACKUP_NAME]);
+    expect(statSync(join(workdir, 'changes')).mode & 0o777).toBe(0o755);
+  },
+);
 
 it.each(['open', 'sync', 'rename'] as const)(
   'completes backups while %s fails for the notes',
