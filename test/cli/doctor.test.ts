@@ -3,6 +3,9 @@ import { describe, expect, it } from 'vitest';
 import { shellWord } from '../../src/base/text/shell-word.js';
 import { diagnoseCluster } from '../../src/diagnose/checks/cluster-checks.js';
 import { backupLines, diagnosisLines } from '../../src/cli/doctor/diagnosis-text.js';
+import { backupStatusOf } from '../../src/diagnose/checks/backup-status.js';
+import type { Diagnosis } from '../../src/diagnose/checks/diagnosis.js';
+import { backupTexts } from '../../src/pd/ui/format.js';
 import { diagnoseProcess } from '../../src/diagnose/checks/process-checks.js';
 import { alarmTexts } from '../../src/rpc/messages/alarm-text.js';
 import { RUN_MANUALLY } from '../../src/sim/env/inline-executor.js';
@@ -89,10 +92,22 @@ describe('diagnoseProcess', () => {
     expect(diagnose({ last_backup_ms: 0 })).toMatchObject({ is_healthy: true, findings: [] });
     expect(linesOf({ last_backup_ms: 0 })).toContain('No full backup is recorded');
     expect(linesOf({ last_backup_ms: 4000 })).toContain('last full backup 5.0 s ago');
-    expect(diagnose({ last_backup_ms: 1e12 }).backups?.last_full_age_ms).toBe(0);
+    // A clock that was ahead must not make an old backup look fresh, but clocks may differ a little.
+    expect(linesOf({ last_backup_ms: 9000 + 7_200_000 })).toMatch(/dated 2 h.* in the future/);
+    expect(diagnose({ last_backup_ms: 12_000 }).backups?.last_full_age_ms).toBe(0);
     const following = linesOf({ backup_log: { lag_ms: 2000, checkpoint_ms: 7000 } });
     expect(following).toMatch(/does not know the last full backup.*change log 2.0 s behind/s);
     expect(linesOf({ backup_log: { lag_ms: 2000, checkpoint_ms: null } })).not.toContain('behind');
+  });
+
+  it('does not show a change log that ends in the future as up to date', () => {
+    const backups = backupStatusOf({ nowMs: 9000, lastFullMs: 4000, logLagMs: -7_200_000 }, '');
+    const diagnosis = { kind: 'workdir', backups } as Diagnosis;
+    expect(backupLines(diagnosis, false)[1]).toMatch(/change log dated 2 h.* in the future/);
+    expect(backupTexts(-7_200_000, -7_200_000)).toEqual({
+      full: 'in the future',
+      log: 'in the future',
+    });
   });
 
   it('reports refused writes', async () => {

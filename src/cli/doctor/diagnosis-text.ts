@@ -38,12 +38,17 @@ export function diagnosisLines(
 export function backupLines({ kind, backups }: Diagnosis, mayColor: boolean): string[] {
   if (backups === undefined) return [];
   const { last_full_age_ms: ageMs, log_lag_ms: lagMs, notice } = backups;
-  const full = labelled('backup', notice ?? `last full backup ${formatDuration(ageMs ?? 0)} ago`);
-  const log = lagMs === null ? UNKNOWN_LAG[kind] : `${formatDuration(lagMs)} behind`;
+  const full = labelled('backup', notice ?? `last full backup ${ageText(ageMs ?? 0, 'ago')}`);
+  const log = lagMs === null ? UNKNOWN_LAG[kind] : ageText(lagMs, 'behind');
   return [
     ...full.map((line) => (mayColor && notice !== null ? chalk[COLORS.note](line) : line)),
     ...labelled('log', `change log ${log}`),
   ];
+}
+
+function ageText(ms: number, word: string): string {
+  if (ms >= 0) return `${formatDuration(ms)} ${word}`;
+  return `dated ${formatDuration(-ms)} in the future; a clock is or was wrong`;
 }
 
 function findingLines(finding: Finding, mayColor: boolean): string[] {

@@ -2,8 +2,10 @@
  * What the doctor says about backups. It is no finding, so it changes neither the exit status nor the list that scripts read.
  * A database knows only the backups that have left a record in it, so the words never claim that there is no backup.
  */
+import { recordedAgeMs } from '../../pd/ui/format.js';
 import type { BackupSurvey } from '../survey.js';
 
+/** An age or a lag is negative if its time lies in the future, which shows that a clock is or was wrong. */
 export interface BackupStatus {
   /** The wall time of the state in the last full backup, and its age. Null if none is recorded. */
   readonly last_full_ms: number | null;
@@ -18,7 +20,7 @@ const NO_BACKUP_RECORDED = 'No full backup is recorded.';
 
 export const BACKUP_NOTICES = {
   workdir:
-    `${NO_BACKUP_RECORDED} Take one with "nokv backup create". A backup leaves no record here if it cannot write to the workdir, ` +
+    `${NO_BACKUP_RECORDED} Take one with "nokv backup create". A backup leaves no record here if it may not write to the workdir, ` +
     'uses another path, or runs release 0.9.0 or earlier.',
   cluster: `${NO_BACKUP_RECORDED} Take one with "nokv backup create --cluster".`,
   unanswered: 'No node has said when the last full backup was taken.',
@@ -26,15 +28,15 @@ export const BACKUP_NOTICES = {
     'This process does not know the last full backup. Run the doctor with --workdir or --cluster.',
 } as const;
 
-/** `notice` applies if the survey has no full backup. A time in the future, which a wrong clock may have recorded, has the age 0. */
+/** `notice` applies if the survey has no full backup. */
 export function backupStatusOf(
   { nowMs, lastFullMs, logLagMs }: BackupSurvey,
   notice: string,
 ): BackupStatus {
   return {
     last_full_ms: lastFullMs ?? null,
-    last_full_age_ms: lastFullMs === undefined ? null : Math.max(0, nowMs - lastFullMs),
-    log_lag_ms: logLagMs === undefined ? null : Math.max(0, logLagMs),
+    last_full_age_ms: lastFullMs === undefined ? null : recordedAgeMs(nowMs - lastFullMs),
+    log_lag_ms: logLagMs === undefined ? null : recordedAgeMs(logLagMs),
     notice: lastFullMs === undefined ? notice : null,
   };
 }

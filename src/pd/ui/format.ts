@@ -45,13 +45,21 @@ export function clockText(wallMs: number, hasSeconds = false): string {
  */
 export const sizeText = (bytes: number): string => (bytes === 0 ? '-' : bytesText(bytes));
 
+/** The clocks of two machines may differ by this much without notice. */
+const CLOCK_SKEW_MS_MAX = 60_000;
+
+/** Rounds a slightly negative age up to 0. Any other negative age stays, because a wrong clock must not make an old backup look fresh. */
+export const recordedAgeMs = (ms: number): number =>
+  ms < -CLOCK_SKEW_MS_MAX ? ms : Math.max(0, ms);
+
 /** Formats the age of the last full backup and the lag of the change log, for the tiles of both pages. Null means unknown. */
 export function backupTexts(
   ageMs: number | null,
   lagMs: number | null,
 ): { full: string; log: string } {
-  return {
-    full: ageMs === null ? 'no record' : `${durationText(Math.max(0, ageMs))} ago`,
-    log: lagMs === null ? 'no record' : `${durationText(lagMs)} lag`,
+  const textOf = (ms: number | null, word: string): string => {
+    if (ms === null) return 'no record';
+    return ms < 0 ? 'in the future' : `${durationText(ms)} ${word}`;
   };
+  return { full: textOf(ageMs, 'ago'), log: textOf(lagMs, 'lag') };
 }

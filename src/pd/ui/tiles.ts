@@ -1,7 +1,7 @@
 /** The summary tiles for the cluster. The tile that counts regions with problems is a button that lists them. */
 import type { ClusterView, NodesView, ReportedStore } from '../dashboard/view-types.js';
 import { byId, element } from './element.js';
-import { backupTexts, countText, sizeText } from './format.js';
+import { backupTexts, countText, recordedAgeMs, sizeText } from './format.js';
 import type { Region } from './region.js';
 
 /** The threshold of the alert on the lag of the change log. */
@@ -52,8 +52,9 @@ export class Tiles {
 
   showBackup({ lastBackupMs, logLagMs, nowMs }: NodesView): void {
     const isKnown = lastBackupMs !== 0;
-    const { full, log } = backupTexts(isKnown ? nowMs - lastBackupMs : null, logLagMs ?? null);
-    this.#backup.show(full, 'last full backup', isKnown ? '' : 'warn');
+    const ageMs = isKnown ? recordedAgeMs(nowMs - lastBackupMs) : null;
+    const { full, log } = backupTexts(ageMs, logLagMs ?? null);
+    this.#backup.show(full, 'last full backup', ageMs === null || ageMs < 0 ? 'warn' : '');
     this.#log.show(log, 'change log', (logLagMs ?? 0) > LAG_MS_MAX ? 'warn' : '');
     byId('no-backup', HTMLElement).hidden = isKnown;
   }
