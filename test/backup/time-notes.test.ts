@@ -9,6 +9,7 @@ import { open } from '../../src/index.js';
 import { readTimeNote } from '../../src/backup/time-notes.js';
 import { LAST_BACKUP_NAME, LAST_CHECKPOINT_NAME } from '../../src/engine/files/file-names.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
+import { hasPosix } from '../requires.js';
 import { BACKUPS, openOn } from './backup-fixture.js';
 import { drive } from './log/log-fixture.js';
 
@@ -36,7 +37,7 @@ it('writes nothing to the workdir of a read-only database', async () => {
   expect(env.fs.list('/db')).toEqual(before);
 });
 
-it.skipIf(process.platform === 'win32')(
+it.runIf(hasPosix('file modes'))(
   'creates the directory of the notes as open as the workdir, whatever the umask of the backup job',
   async () => {
     const home = realpathSync(mkdtempSync(join(tmpdir(), 'nokv-notes-')));
