@@ -54,8 +54,7 @@ const CATALOG = struct<Catalog>({
   users: list(checked<User>(USER, isSalting)),
 });
 
-/** The key of the catalog's row in the notes family. Only administrators and nodes may access it. */
-export const CATALOG_KEY: Uint8Array = utf8.encode('access/catalog');
+export { CATALOG_KEY } from './catalog-key.js';
 
 /** A catalog in the form in which nodes store it and pass it on. */
 export interface EncodedCatalog {

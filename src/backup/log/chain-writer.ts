@@ -43,6 +43,7 @@ import {
   unknownName,
   unprovenName,
 } from './layout.js';
+import { isOfUsers, type UsersEntry, usersEntryOf } from './logged-users.js';
 import type { ChainOrigin } from '../history/origin.js';
 
 /** A chunk of this size is stored even in the middle of a transaction. A single change is never split. */
@@ -75,6 +76,11 @@ export class ChainWriter {
   #lastMs = 0;
   #unknown: Stretch | undefined;
   #body = new ByteWriter();
+  /** The changes of the users that belong to `#body`, and their size. */
+  #users: UsersEntry[] = [];
+  #usersBytes = 0;
+  /** False from the first batch on that may lack a change of the users. */
+  #reportsUsers = true;
   /** The point at the end of `#body`, if there is one. */
   #point: LogPoint | undefined;
   /** True if changes were added since the last closed chunk. */
@@ -135,7 +141,7 @@ export class ChainWriter {
 
   /** The size of the changes that wait for `flush`. */
   get pendingBytes(): number {
-    return this.#body.length;
+    return this.#body.length + this.#usersBytes;
   }
 
   /** True if `flush` would store no more than a later checkpoint. */
@@ -172,13 +178,15 @@ export class ChainWriter {
     unknown,
     isInterleaved,
     nonces = [],
+    reportsUsers = false,
   }: ChangeBatch): Promise<void> {
+    this.#reportsUsers &&= reportsUsers;
     if (unknown !== undefined) await this.#markUnknown(unknown);
     for (const transaction of transactions) {
       const earliestMs = Math.max(this.checkpointMs + 1, isInterleaved === true ? 0 : this.#lastMs);
       const timeMs = Math.max(transaction.timeMs, earliestMs);
       for (let at = 0; at < transaction.changes.length;) {
-        if (this.#body.length >= CHUNK_BYTES_MAX) await this.#storeChunk();
+        if (this.pendingBytes >= CHUNK_BYTES_MAX) await this.#storeChunk();
         at = this.#write(transaction, timeMs, at);
       }
     }
@@ -196,9 +204,17 @@ export class ChainWriter {
     this.#lastMs = Math.max(timeMs, this.#lastMs);
     writeTransaction(this.#body, timeMs, sequence);
     let at = from;
-    do writeChange(this.#body, changes[at++] as (typeof changes)[number]);
-    while (at < changes.length && this.#body.length < CHUNK_BYTES_MAX);
+    do {
+      const change = changes[at++] as (typeof changes)[number];
+      if (isOfUsers(change)) this.#addUsers(usersEntryOf(sequence, change));
+      else writeChange(this.#body, change);
+    } while (at < changes.length && this.pendingBytes < CHUNK_BYTES_MAX);
     return at;
+  }
+
+  #addUsers(entry: UsersEntry): void {
+    this.#users.push(entry);
+    this.#usersBytes += entry.row?.length ?? 0;
   }
 
   async #markUnknown(stretch: Stretch): Promise<void> {
@@ -233,6 +249,7 @@ export class ChainWriter {
     const isBusy = this.#body.length >= BATCH_BYTES && this.#body.bytes.length <= KEPT_BYTES_MAX;
     if (isBusy) this.#body.reset();
     else this.#body = new ByteWriter();
+    [this.#users, this.#usersBytes] = [[], 0];
     await limiter.take(bytes.length, signal);
     if (this.#point !== undefined) await this.#markNonces(info);
     await put(this.#parts, info.name, bytes);
@@ -274,6 +291,8 @@ export class ChainWriter {
       workdirFormat: this.#parts.workdirFormat?.(),
       reportsNonces: this.#parts.reportsNonces,
       ...(this.#parts.run === NO_RUN ? {} : { isGapChecked: true, isCommitted: true }),
+      reportsUsers: (this.#parts.run !== NO_RUN && this.#reportsUsers) || undefined,
+      users: this.#users.length === 0 ? undefined : this.#users,
     };
   }
 

@@ -6,8 +6,9 @@
  */
 
 /**
- * `family` is one of DATA_FAMILIES, or FAMILY_REPLICATED_SYSTEM for the empty Redis key. Keys are user keys. `expiresAt` is
- * wall time in milliseconds, or NO_EXPIRY. A range is [start, end), and an undefined `end` is the end of the family.
+ * `family` is one of DATA_FAMILIES, FAMILY_REPLICATED_SYSTEM for the empty Redis key, or FAMILY_SYSTEM for the users of a workdir
+ * (logged-users.ts). Keys are user keys. `expiresAt` is wall time in milliseconds, or NO_EXPIRY. A range is [start, end), and an
+ * undefined `end` is the end of the family.
  */
 export type LoggedChange =
   | {
@@ -68,6 +69,8 @@ export interface ChangeBatch {
   readonly unknown?: Stretch | undefined;
   /** The nonces that full backups have written to the source since the last point (bases.ts). Only a batch with a point has them. */
   readonly nonces?: readonly string[] | undefined;
+  /** True if the batch has every change of a workdir's users since the previous batch. */
+  readonly reportsUsers?: boolean | undefined;
 }
 
 export interface SourceIdentity {

@@ -19,6 +19,7 @@ import type { StoredObject } from '../../base/object-store.js';
 import { hex32 } from '../../base/text/hex.js';
 import type { LoggedChange, LoggedTransaction, LogPoint, Stretch } from './change-source.js';
 import { chunkFolder, folderOf, padded } from './layout.js';
+import { usersChangeOf, type UsersEntry } from './logged-users.js';
 
 const LOG_FORMAT = 1;
 /** The `run` of a source that has none. */
@@ -53,6 +54,10 @@ export interface ChunkHeader {
   readonly isGapChecked?: boolean | undefined;
   /** True in the log of a database, unless a release wrote the chunk whose follower could log a pending ingest (early-ingests.ts). */
   readonly isCommitted?: boolean | undefined;
+  /** The changes of a workdir's users, in commit order (logged-users.ts). Absent if there are none. */
+  readonly users?: readonly UsersEntry[] | undefined;
+  /** True if `users` lacks no change since the preceding chunk. Releases up to 0.9.0 do not log the users. */
+  readonly reportsUsers?: boolean | undefined;
 }
 
 /** A chunk, as its name describes it. */
@@ -138,23 +143,28 @@ export function decodeChunk(bytes: Uint8Array, file: string): Chunk {
   return { header, info: infoOf(header, bytes), bytes };
 }
 
-/** The keys and values are views of the chunk's bytes. @throws CorruptionError */
-export function transactionsOf({ bytes }: Chunk, file: string): LoggedTransaction[] {
+/** The keys and values are views of the chunk's bytes. The changes include those of the users. @throws CorruptionError */
+export function transactionsOf({ header, bytes }: Chunk, file: string): LoggedTransaction[] {
   const reader = new ByteReader(bytes, bytes.indexOf(0x0a) + 1, bytes.length - SUM_BYTES);
   const transactions: LoggedTransaction[] = [];
+  const users = new Map(header.users?.map((entry) => [entry.sequence, entry]));
   let changes: LoggedChange[] | undefined;
   while (reader.ok && !reader.isDone) {
     const type = reader.u8();
     if (type === TRANSACTION) {
-      changes = [];
-      transactions.push({ timeMs: reader.read(), sequence: reader.read(), changes });
+      const timeMs = reader.read();
+      const sequence = reader.read();
+      const entry = users.get(sequence);
+      changes = entry === undefined ? [] : [usersChangeOf(entry)];
+      if (entry !== undefined) users.delete(sequence);
+      transactions.push({ timeMs, sequence, changes });
     } else if (changes !== undefined && type >= PUT && type <= DELETE_RANGE) {
       changes.push(readChange(reader, type));
     } else {
       reader.ok = false;
     }
   }
-  if (!reader.ok) throw corruptLog('log chunk has an invalid entry', file);
+  if (!reader.ok || users.size > 0) throw corruptLog('log chunk has an invalid entry', file);
   return transactions;
 }
 

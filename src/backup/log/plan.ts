@@ -15,9 +15,12 @@ import {
 import { doubtText, joinWarnings } from '../history/doubts.js';
 import { earlyIngestBefore, withoutUndoneIngest } from '../history/old-releases/early-ingests.js';
 import { folderOf } from './layout.js';
+import { withoutUsers } from './logged-users.js';
 import { HoleFinder, holeWarning } from '../history/old-releases/sequence-holes.js';
 
 export interface ReplayOptions {
+  /** If true, the changes include those of a workdir's users. They must never reach a cluster, which has users of its own. */
+  readonly includesUsers?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
   readonly onProgress?: ((bytesDone: number, bytesTotal: number) => void) | undefined;
 }
@@ -35,6 +38,8 @@ export interface RestorePlan {
   readonly logBytes: number;
   /** The format that a workdir needs for the changes that were yielded so far, or 0 if the log does not say. */
   readonly workdirFormat: number;
+  /** True if the chunks that `changes` has read so far record every change of a workdir's users. */
+  readonly reportsUsers: boolean;
   /**
    * Yields the changes to apply to the backup, in order. A page is not a transaction, but the whole stream ends between two
    * transactions. Applying the stream again from its start, on top of any part of it, gives the same state.
@@ -86,6 +91,7 @@ export class Plan implements RestorePlan, LoggedState {
   holeWarning: string | undefined;
   logBytes = 0;
   workdirFormat = 0;
+  reportsUsers = true;
   readonly backup: FullBackup;
   readonly chain: Chain;
   readonly end: ChunkEnd;
@@ -127,7 +133,8 @@ export class Plan implements RestorePlan, LoggedState {
     this.logBytes += chunk.bytes;
   }
 
-  async *changes({ signal, onProgress }: ReplayOptions = {}): AsyncGenerator<LoggedChange[]> {
+  async *changes(options: ReplayOptions = {}): AsyncGenerator<LoggedChange[]> {
+    const { signal, onProgress, includesUsers = false } = options;
     const read = (info: ChunkInfo): Promise<Chunk> => this.chain.read(info, signal);
     const { createdMs, sequence } = this.backup;
     const finder = new HoleFinder({ checkpointMs: createdMs, sequence });
@@ -136,7 +143,9 @@ export class Plan implements RestorePlan, LoggedState {
       const path = await this.#path(last, from);
       for await (const [info, chunk] of readAhead(path, read, ({ bytes }) => bytes)) {
         signal?.throwIfAborted();
-        const changes = await this.#changesOf(chunk, finder);
+        const all = await this.#changesOf(chunk, finder);
+        const changes = includesUsers ? all : withoutUsers(all);
+        this.reportsUsers &&= chunk.header.reportsUsers === true;
         if (changes.length > 0) {
           this.workdirFormat = Math.max(this.workdirFormat, chunk.header.workdirFormat ?? 0);
           yield changes;

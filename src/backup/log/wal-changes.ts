@@ -1,7 +1,12 @@
 /**
  * Reads a database's changes for the change log, from the WAL and the history that watchers use (docs/internals/architecture.md). A
- * transaction here is one WAL record or one ingest. Of the system family, only the empty Redis key is logged.
+ * transaction here is one WAL record or one ingest.
+ *
+ * Of the system family, only the empty Redis key and the users are logged. A restored database needs no other row to be current: the
+ * gateway rebuilds its key counts and its expiry index, an import checks its position against the rows, and receipts serve only the
+ * members of the original.
  */
+import { CATALOG_KEY } from '../../auth/catalog-key.js';
 import type { Change } from '../../base/rows/change.js';
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';
@@ -43,8 +48,14 @@ import { behind, isBefore, type Place } from '../../engine/watch/place.js';
 import { holds, meets } from '../../engine/watch/range-index.js';
 import { bytesOf, type LoggedChange } from './change-source.js';
 
-const ENCODED_EMPTY_KEY = encodeKey(FAMILY_SYSTEM, REDIS_EMPTY_KEY);
-const EMPTY_KEY_RANGE = { lower: ENCODED_EMPTY_KEY, upper: keySuccessor(ENCODED_EMPTY_KEY) };
+/** The logged rows of the system family. `family` is the one that their changes have in the log. */
+const SYSTEM_ROWS = [
+  { family: FAMILY_REPLICATED_SYSTEM, key: REDIS_EMPTY_KEY },
+  { family: FAMILY_SYSTEM, key: CATALOG_KEY },
+].map(({ family, key }) => {
+  const lower = encodeKey(FAMILY_SYSTEM, key);
+  return { family, key, lower, upper: keySuccessor(lower) };
+});
 /** What an entry costs beside its key and value. */
 const ENTRY_BYTES = 32;
 
@@ -171,7 +182,8 @@ export class WalChanges {
       const at = offset - source.from;
       offset += entryBytes(source.view, at);
       sequence = entrySeq(source.view, at);
-      yield this.#changeAt(end.log, source, at);
+      if (isSystemRangeDelete(source, at)) yield* systemDeletesAt(source, at);
+      else yield this.#changeAt(end.log, source, at);
     }
     return [end, sequence];
   }
@@ -181,13 +193,9 @@ export class WalChanges {
     const keyStart = entryKeyStart(view, at);
     let family = bytes[keyStart] as number;
     if (!DATA_FAMILIES.includes(family)) {
-      if (kind === KIND_RANGE_DELETE) {
-        const { lower, upper } = rangeAt(bytes, view, at);
-        if (!meets(EMPTY_KEY_RANGE, lower, upper)) return undefined;
-        return { type: 'del', family: FAMILY_REPLICATED_SYSTEM, key: REDIS_EMPTY_KEY };
-      }
-      if (!holds(EMPTY_KEY_RANGE, bytes, keyStart, entryKeyLength(view, at))) return undefined;
-      family = FAMILY_REPLICATED_SYSTEM;
+      const row = systemRowOf(bytes, keyStart, entryKeyLength(view, at));
+      if (row === undefined) return undefined;
+      family = row.family;
     }
     if (kind === KIND_VALUE_POINTER && memtableOf(this.#parts, log) === undefined) {
       const fileNumber = pointerFileNumber(bytes, entryValueStart(view, at));
@@ -204,6 +212,28 @@ export class WalChanges {
     }
     return [this.#reader.start(log), seq];
   }
+}
+
+function systemRowOf(
+  bytes: Uint8Array,
+  start: number,
+  length: number,
+): (typeof SYSTEM_ROWS)[number] | undefined {
+  for (const row of SYSTEM_ROWS) if (holds(row, bytes, start, length)) return row;
+  return undefined;
+}
+
+function isSystemRangeDelete({ bytes, view }: LogBytes, at: number): boolean {
+  if (entryKind(view, at) !== KIND_RANGE_DELETE) return false;
+  return !DATA_FAMILIES.includes(bytes[entryKeyStart(view, at)] as number);
+}
+
+/** Returns, for each logged system row, its delete if the range delete at `at` covers it, and otherwise undefined. */
+function systemDeletesAt({ bytes, view }: LogBytes, at: number): (LoggedChange | undefined)[] {
+  const { lower, upper } = rangeAt(bytes, view, at);
+  return SYSTEM_ROWS.map((row) =>
+    meets(row, lower, upper) ? { type: 'del', family: row.family, key: row.key } : undefined,
+  );
 }
 
 /** @throws NokvError NOKV_HISTORY_GONE for a write with a custom version, because the order of the log would not decide what it hides */

@@ -1,14 +1,21 @@
 /**
  * Compares the rows that a backup covers in two databases: their keys, values and expiry times. Versions and system rows are left out,
- * because a restore assigns new ones. The empty Redis key is the one system row that counts.
+ * because a restore assigns new ones. The empty Redis key counts as a row, and the users of a workdir are compared on their own.
  */
+import { CATALOG_KEY } from '../../auth/catalog-key.js';
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Clock } from '../../base/env.js';
 import type { Db } from '../../engine/db.js';
 import type { BackupTotals } from '../../engine/digest/backup-digest.js';
 import { ContentDigest } from '../../engine/digest/content-digest.js';
 import { digestText } from '../../engine/digest/row-digest.js';
-import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM, familyName } from '../../engine/key.js';
+import {
+  FAMILY_DEFAULT,
+  FAMILY_REPLICATED_SYSTEM,
+  FAMILY_SYSTEM,
+  familyName,
+} from '../../engine/key.js';
+import { SYSTEM_FAMILY } from '../../requests/families.js';
 import { BACKUP_FAMILIES } from '../cluster-backup.js';
 import { scanOf } from '../restore/database-sink.js';
 import { wholeRangeOf } from '../restore/restore-parts.js';
@@ -74,6 +81,27 @@ export async function differenceOf(
     }
   }
   return { ...counts, keys };
+}
+
+/** Returns the row that holds the users of a database, or undefined if it has none. */
+export function usersOf(db: Db): Uint8Array | undefined {
+  return db.get(CATALOG_KEY, { columnFamily: SYSTEM_FAMILY });
+}
+
+/** Returns how the users of a replay differ from those of the backup, or undefined if they are equal. */
+export function usersFault(
+  found: Uint8Array | undefined,
+  wanted: Uint8Array | undefined,
+): DifferingKey['kind'] | undefined {
+  if (found === undefined) return wanted && 'missing';
+  if (wanted === undefined) return 'surplus';
+  return Buffer.compare(found, wanted) === 0 ? undefined : 'changed';
+}
+
+/** Adds the row of the users to a difference. */
+export function withUsers(rows: ReplayDifference, kind: DifferingKey['kind']): ReplayDifference {
+  const users = { kind, columnFamily: familyName(FAMILY_SYSTEM), key: CATALOG_KEY.slice() };
+  return { ...rows, [kind]: rows[kind] + 1, keys: [...rows.keys, users] };
 }
 
 /** Names the empty Redis key as its users know it, and copies any other key. */

@@ -19,7 +19,14 @@ import type { RestoreMeter } from '../restore/restore-meter.js';
 import { isEqual } from '../restore/restore-parts.js';
 import { chooseSource } from '../restore/restore-source.js';
 import { build } from '../restore/restore-workdir.js';
-import { type CompareContext, differenceOf, totalsOf } from './compare-rows.js';
+import {
+  type CompareContext,
+  differenceOf,
+  totalsOf,
+  usersFault,
+  usersOf,
+  withUsers,
+} from './compare-rows.js';
 import type { ReplayDifference, ReplayedStretch } from './replay-report.js';
 import type { BackupPair } from './stretches.js';
 
@@ -31,6 +38,8 @@ export interface ReplaySite {
   readonly meter: RestoreMeter;
   readonly engine: OpenOptions;
 }
+
+const NO_DIFFERENCE: ReplayDifference = { missing: 0, surplus: 0, changed: 0, keys: [] };
 
 /** Estimates the disk space of the larger copy. A log that overwrites the same rows adds no more than the second backup holds. */
 export function roomFor({ from, to, log }: BackupPair): number {
@@ -58,12 +67,18 @@ export async function replayPair(outer: ReplaySite, pair: BackupPair): Promise<R
     site.meter.add(0);
   };
   const context = { clock, onTurn };
-  const expected = await withRestored(site, to, undefined, (db) => totalsOf(db, context));
+  const expected = await withRestored(site, to, undefined, async (db) => ({
+    users: usersOf(db),
+    ...(await totalsOf(db, context)),
+  }));
   const times = { fromMs: from.createdMs, toMs: to.createdMs };
   const stretch = { fromId: from.id, toId: to.id, ...times, rows: expected.rows };
   return withRestored(site, from, log, async (replayed) => {
-    if (isEqual(await totalsOf(replayed, context), expected)) return { ...stretch, isEqual: true };
-    const difference = await findDifference(site, pair, replayed, context);
+    const hasRows = isEqual(await totalsOf(replayed, context), expected);
+    const fault = log.reportsUsers ? usersFault(usersOf(replayed), expected.users) : undefined;
+    if (hasRows && fault === undefined) return { ...stretch, isEqual: true };
+    const rows = hasRows ? NO_DIFFERENCE : await findDifference(site, pair, replayed, context);
+    const difference = rows && fault !== undefined ? withUsers(rows, fault) : rows;
     return { ...stretch, isEqual: false, ...(difference && { difference }) };
   });
 }

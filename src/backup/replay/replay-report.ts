@@ -20,7 +20,7 @@ export interface ReplayedStretch {
   readonly toMs: number;
   /** The number of rows in the second backup. Rows that expire within 5 seconds after the backup are neither counted nor compared. */
   readonly rows: number;
-  /** True if the replay has exactly the keys, values and expiry times of the second backup. */
+  /** True if the replay has exactly the keys, values and expiry times of the second backup, and its users if the log records them. */
   readonly isEqual: boolean;
   /** The rows that differ. Absent if none does, or if the temporary directory has no room for the second copy that finding them takes. */
   readonly difference?: ReplayDifference;
@@ -42,7 +42,10 @@ export interface ReplayDifference {
 export interface DifferingKey {
   /** The count of `ReplayDifference` that includes the row. */
   readonly kind: 'missing' | 'surplus' | 'changed';
-  /** The name of the column family. The rows of Redis collections may be in the hidden families `elements` and `owners`. */
+  /**
+   * The name of the column family. The rows of Redis collections may be in the hidden families `elements` and `owners`. The users of a
+   * workdir are the row `access/catalog` in `system`.
+   */
   readonly columnFamily: string;
   /** The key as it is stored. */
   readonly key: Uint8Array;

@@ -2,7 +2,7 @@
 import type { Clock } from '../../base/env.js';
 import { RateLimiter } from '../../base/time/rate-limiter.js';
 import { bytesOf, type LoggedChange } from '../log/change-source.js';
-import type { RestorePlan } from '../log/restore-plan.js';
+import type { ReplayOptions, RestorePlan } from '../log/restore-plan.js';
 
 export interface MeterOptions {
   readonly signal?: AbortSignal | undefined;
@@ -42,13 +42,16 @@ export class RestoreMeter {
   }
 
   /** Reads the changes of a plan at the allowed rate. */
-  async *changesOf(log: RestorePlan): AsyncGenerator<readonly LoggedChange[], void, void> {
+  async *changesOf(
+    log: RestorePlan,
+    { includesUsers }: Pick<ReplayOptions, 'includesUsers'> = {},
+  ): AsyncGenerator<readonly LoggedChange[], void, void> {
     let before = 0;
     const onProgress = (done: number): void => {
       this.add(done - before);
       before = done;
     };
-    for await (const page of log.changes({ signal: this.signal, onProgress })) {
+    for await (const page of log.changes({ signal: this.signal, onProgress, includesUsers })) {
       await this.pace(page.reduce((sum, change) => sum + bytesOf(change), 0));
       yield page;
     }
