@@ -12,6 +12,7 @@ import type { TargetInventory } from '../log/inventory.js';
 import { counterOf } from '../log/layout.js';
 import { notCovered } from '../log/not-covered.js';
 import { type LoggedState, type Plan, planIn } from '../log/plan.js';
+import { hidingChainOf } from '../log/unreadable-log.js';
 
 const SOURCES_SHOWN = 10;
 
@@ -30,7 +31,7 @@ export async function latestOf(
   inventory: TargetInventory,
   backupId: number | undefined,
 ): Promise<{ readonly timeMs: number; readonly among: readonly Chain[] }> {
-  const { store, chains, unreadableChains, unreadableRecords } = inventory;
+  const { chains, unreadableRecords } = inventory;
   const isBackupNamed = backupId !== undefined;
   const backups = inventory.backups.filter(({ id }) => !isBackupNamed || id === backupId);
   const windows: CoveredWindow[] = [];
@@ -48,11 +49,11 @@ export async function latestOf(
       damage ??= found.problems[0] ?? unreadableRecords[0];
   }
   const last = ends.at(-1);
-  damage ??= unreadableChains[0];
+  damage ??= await hidingChainOf(inventory, last?.chain);
   const [lost] = isBackupNamed ? [] : await lostBaseOf(chains, backups);
   damage ??= lost && (unreadableRecords.find(isForbidden) ?? lost);
   if (last === undefined || damage !== undefined) {
-    const error = notCovered(store, 'the end of the log', windows, damage);
+    const error = notCovered(inventory, 'the end of the log', windows, damage);
     if (!isBackupNamed || backups.length === 0 || damage !== undefined) throw error;
     const hint = `No change log continues backup ${backupId}; leave out the time to restore this backup alone`;
     throw new NokvError(error.code, error.message, { hint, details: error.details });

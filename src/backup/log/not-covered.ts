@@ -1,15 +1,17 @@
 /** The error for a time that the change log cannot restore. */
 import { NokvError } from '../../base/errors.js';
 import { isForbidden } from '../../base/files/file-access.js';
-import type { ObjectStore } from '../../base/object-store.js';
 import { timeText } from '../../base/text/time-text.js';
 import type { CoveredWindow } from './coverage.js';
+import type { TargetInventory } from './inventory.js';
+import { unreadableLogAdvice } from './unreadable-log.js';
 
 const WINDOWS_SHOWN = 5;
+const OTHERWISE = 'Until then, you can restore a covered time, or a full backup by its id';
 
 /** The code is NOKV_NOT_FOUND, unless `damage` may be the reason. */
 export function notCovered(
-  { location }: ObjectStore,
+  { store: { location }, unreadableChains }: TargetInventory,
   time: string,
   windows: readonly CoveredWindow[],
   damage: NokvError | undefined,
@@ -28,7 +30,7 @@ export function notCovered(
       : 'Choose a time that "nokv backup list" shows as covered, or restore a full backup by its id';
   if (damage === undefined) return new NokvError('NOKV_NOT_FOUND', message, { hint, details });
   return new NokvError('NOKV_CORRUPTION', `${message}. ${damage.message}`, {
-    hint,
+    hint: unreadableChains.includes(damage) ? `${unreadableLogAdvice(damage)}. ${OTHERWISE}` : hint,
     details,
     cause: damage,
   });

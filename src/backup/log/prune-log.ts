@@ -20,6 +20,7 @@ import {
   NONCE_NAME,
   UNKNOWN_NAME,
 } from './layout.js';
+import { unreadableLogAdvice } from './unreadable-log.js';
 import { unlessFull } from '../target/full-directory.js';
 import { isOwnName } from '../target/own-names.js';
 import { readAhead } from '../target/read-ahead.js';
@@ -36,21 +37,16 @@ export interface PrunedLog {
 /** The floor of a chain that is being removed. */
 const ABOVE_ALL = Number.MAX_SAFE_INTEGER;
 
-/**
- * In an encrypted target, a chain that cannot be read stops the prune, because it may still need its bases. A plain target is pruned
- * without regard to such a chain, as in every release. @throws (rejects) CorruptionError, FormatError
- */
+/** A chain that cannot be read stops the prune, because it may still need its bases. @throws (rejects) CorruptionError, FormatError */
 async function chainsToPrune(
   store: ObjectStore,
   signal: AbortSignal | undefined,
 ): Promise<Chain[]> {
   const { chains, problems } = await openChains(store, signal);
   const [problem] = problems;
-  if (store.sealing === undefined || problem === undefined) return chains;
+  if (problem === undefined) return chains;
   throw Object.assign(problem, {
-    hint:
-      'Nothing was pruned, because the change log may still need older backups. Put back an intact copy of this object, ' +
-      'or move it out of the target to give up what depends on it',
+    hint: `Nothing was pruned, because the change log may still need older backups. ${unreadableLogAdvice(problem)}`,
   });
 }
 
@@ -67,7 +63,8 @@ export async function readDoubts(
 /**
  * Returns the ids of further backups that must stay, so that every covered time since a source's oldest kept backup stays covered, and
  * the newest chain that has a base keeps one. An unproven base never replaces a proven one. `keptIds` are the intact backups that stay
- * anyway. A backup in `damagedIds` cannot serve as a base.
+ * anyway. A backup in `damagedIds` cannot serve as a base. If damage has left that chain without a base, its first base stays,
+ * because an intact copy of a record or a chunk may make it a base again.
  */
 export async function backupsNeededByLog(
   store: ObjectStore,
@@ -89,8 +86,37 @@ export async function backupsNeededByLog(
     const bases = isReached ? await preferredBases(chain, earlier) : [];
     if (!hasNewerBase && bases[0]?.isProven !== true)
       bases.push(...(await preferredBases(chain, [...kept, ...newestFirst])));
+    if (!hasNewerBase && bases.length === 0 && chain.baseId !== undefined) needed.add(chain.baseId);
     hasNewerBase ||= bases.length > 0;
     for (const { backup } of bases) if (!keptIds.has(backup.id)) needed.add(backup.id);
+  }
+  return needed;
+}
+
+/**
+ * Returns the ids of the bases from which the log restores the start of each period. The newest backup before that time may not be one,
+ * for example if it was taken without a follower. A backup in `damagedIds` cannot serve as a base.
+ */
+export async function basesOfPeriods(
+  store: ObjectStore,
+  periods: readonly { readonly ids: readonly number[]; readonly fromMs: number }[],
+  damagedIds: ReadonlySet<number>,
+  signal: AbortSignal | undefined,
+): Promise<number[]> {
+  const chains = periods.length === 0 ? [] : await chainsToPrune(store, signal);
+  if (chains.length === 0) return [];
+  const all = (await readFullBackups(store, signal)).backups;
+  const newestFirst = all.filter(({ id }) => !damagedIds.has(id)).reverse();
+  const needed: number[] = [];
+  for (const { ids, fromMs } of periods) {
+    const ownIds = new Set(ids);
+    const own = all.filter(({ id }) => ownIds.has(id));
+    const earlier = newestFirst.filter(({ createdMs }) => createdMs <= fromMs);
+    for (const chain of chains) {
+      if ((chain.tip?.end.checkpointMs ?? -Infinity) < fromMs) continue;
+      if (backupsOf(chain, own).length === 0) continue;
+      for (const { backup } of await preferredBases(chain, earlier)) needed.push(backup.id);
+    }
   }
   return needed;
 }
@@ -111,7 +137,9 @@ export async function pruneLog(
     const base = await firstBase(chain, kept);
     if (base !== undefined)
       await pruner.removeBelow(chain, await floorAt(chain, base.start), base.backup.createdMs);
-    else if (chain !== chains.at(-1)) await pruner.removeChain(chain);
+    // A chain that does not connect to its first base is damaged, and may still be repaired.
+    else if (chain !== chains.at(-1) && !keptIds.has(chain.baseId ?? 0))
+      await pruner.removeChain(chain);
   }
   return pruner.result;
 }

@@ -60,10 +60,11 @@ export async function planRestoreAt(
 
 /** `backups` are those from which the restore may start. */
 async function whyNotCovered(
-  { store, chains, backups: all, unreadableChains, unreadableRecords }: TargetInventory,
+  inventory: TargetInventory,
   backups: readonly FullBackup[],
   timeMs: number,
 ): Promise<NokvError> {
+  const { chains, backups: all, unreadableChains, unreadableRecords } = inventory;
   const found = await windowsOf(chains, backups, Infinity);
   const reaching = chains.filter(({ tip }) => tip !== undefined && tip.end.checkpointMs >= timeMs);
   const damage = found.problems.find(({ message }) =>
@@ -71,7 +72,7 @@ async function whyNotCovered(
   );
   const [lost] = reaching.at(-1) === chains.at(-1) ? await lostBaseOf(chains, all) : [];
   return notCovered(
-    store,
+    inventory,
     timeText(timeMs),
     found.windows,
     unreadableChains[0] ?? damage ?? (lost && (unreadableRecords.find(isForbidden) ?? lost)),

@@ -10,10 +10,19 @@ import {
 import { type ReportedReplay, replayLines, reportedReplay } from '../../cli/reports/replay-text.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-target-flags.js';
+import { durationFlag } from '../../cli/flags/common-flags.js';
 import { inGroup, toggle } from '../../cli/flags/flag-builders.js';
 import { rateLimitFlag } from '../../cli/flags/rate-flag.js';
-import { formatBytes, formatCountOf } from '../../base/text/units.js';
+import { timeText } from '../../base/text/time-text.js';
+import {
+  durationArgument,
+  formatBytes,
+  formatCountOf,
+  formatDuration,
+} from '../../base/text/units.js';
 import { verifyBackups } from '../../backup/backups.js';
+import { unreadableLogAdvice } from '../../backup/log/unreadable-log.js';
+import type { LagReport } from '../../backup/verify-lag.js';
 import type { VerifyReport } from '../../backup/verify-backups.js';
 
 interface Report {
@@ -25,12 +34,16 @@ interface Report {
   log?: ReportedLog & { chunks: number; bytes: number };
   warning?: string;
   replay?: ReportedReplay;
+  lag?: { newest: string | null; lag_ms: number | null; is_recent: boolean };
 }
 
 const FILE_HINT =
   'Restore a backup that is not named; the next backup without --quick replaces the file, if the database has it';
 const KEY_HINT =
   'The backups are usable. The next backup replaces a damaged key file, and "nokv key change" aligns both. Delete plain backups by hand';
+const LOG_HINT = 'Only the listed windows can be restored; a new full backup begins a new window';
+const FOLLOWER_HINT =
+  'Check that the follower runs and reaches this target, and read its log. Full backups do not count in a target that has a change log';
 
 export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
   static override summary = 'Verify the checksums of all files in the backups.';
@@ -40,17 +53,24 @@ export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
     'The next backup without --quick replaces a corrupt file if the database still has it, which also repairs the older backups.\n\n' +
     'Without --id, the command also reads the change log, and shows the windows that its intact chunks cover. ' +
     'A target without a complete backup fails with NOKV_NOT_FOUND.\n\n' +
+    'With --max-lag, the command exits with status 4 if the change log ends earlier than that, as it does when its follower is dead. ' +
+    'In a target without a log, the newest full backup counts.\n\n' +
     'With --replay, it also restores each full backup into a temporary directory, applies the change log up to the next full backup, ' +
     'and compares the rows. A difference fails with NOKV_DIFFERENT, and a log that connects no two backups with NOKV_NOT_FOUND. ' +
     'The replay cannot check the log after the last full backup, or rows that were overwritten before the next one.';
   static override examples = [
     '<%= config.bin %> backup verify --from /mnt/backups/shop',
     '<%= config.bin %> backup verify --from s3://backups/shop --id 12 --json',
-    '<%= config.bin %> backup verify --from /mnt/backups/shop --replay --newest',
+    '<%= config.bin %> backup verify --from /mnt/backups/shop --max-lag 10m --replay --newest',
   ];
   static override flags = {
     from: backupsFlag,
     id: idFlag,
+    'max-lag': durationFlag({
+      description:
+        'fail if the newest restorable time is older than this, such as 10m (default: no limit)',
+      env: 'NOKV_VERIFY_MAX_LAG',
+    }),
     'rate-limit': rateLimitFlag,
     ...inGroup('REPLAY', {
       replay: toggle({
@@ -79,20 +99,30 @@ export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
       const hint = 'Add --replay, or verify the files of one backup with --id';
       throw new NokvError('NOKV_INVALID', 'Cannot use --newest without --replay', { hint });
     }
+    const { 'max-lag': maxLagMs } = flags;
+    if (maxLagMs !== undefined && maxLagMs <= 0)
+      throw new NokvError('NOKV_INVALID', 'Cannot verify: --max-lag must be longer than 0');
     const replay = flags.newest ? ('newest' as const) : flags.replay;
-    const choice = { id: flags.id, replay, tempDirectory: flags['temp-dir'] };
+    const choice = { id: flags.id, maxLagMs, replay, tempDirectory: flags['temp-dir'] };
     const transfer = { ...targetOptionsOf(flags), bytesPerSecond: flags['rate-limit'] };
     const found = await this.withProgress({ label: 'Verifying' }, (onProgress) =>
       verifyBackups(flags.from, { ...transfer, ...choice, signal, onProgress }),
     );
-    const { replay: replayed, ...files } = found;
+    const { replay: replayed, lag, ...files } = found;
     const isDamaged = files.damage.length + (files.log?.problems.length ?? 0) > 0;
-    const report = this.#reportFiles(files, isDamaged);
-    if (replayed === undefined) return report;
-    const reported = reportedReplay(replayed);
-    for (const line of replayLines(reported)) this.log(line);
-    if (!isDamaged) this.#failOnDifference(reported);
-    return { ...report, replay: reported };
+    const isDifferent = replayed?.stretches.some(({ isEqual }) => !isEqual) === true;
+    const fault = isDamaged ? 'DAMAGED' : isDifferent ? 'DIFFERENT' : 'BEHIND';
+    const report = this.#reportFiles(files, found.isSound ? 'sound' : fault);
+    if (replayed !== undefined) {
+      report.replay = reportedReplay(replayed);
+      for (const line of replayLines(report.replay)) this.log(line);
+      if (!isDamaged) this.#failOnDifference(report.replay);
+    }
+    if (lag === undefined) return report;
+    if (!lag.isRecent && fault === 'BEHIND')
+      this.failWith(lagError(lag, maxLagMs ?? 0, files.log !== undefined));
+    const newest = lag.newestMs === undefined ? null : timeText(lag.newestMs);
+    return { ...report, lag: { newest, lag_ms: lag.lagMs ?? null, is_recent: lag.isRecent } };
   }
 
   #failOnDifference({ stretches }: ReportedReplay): void {
@@ -109,9 +139,8 @@ export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
     );
   }
 
-  #reportFiles(found: Omit<VerifyReport, 'replay'>, isDamaged: boolean): Report {
+  #reportFiles(found: Omit<VerifyReport, 'replay' | 'lag'>, word: string): Report {
     const { isSound, damage, log, ...figures } = found;
-    const word = isSound ? 'sound' : isDamaged ? 'DAMAGED' : 'DIFFERENT';
     this.log(
       `${word}   ${formatCountOf(found.backups.length, 'backup')}, ${formatCountOf(found.files, 'file')}, ${formatBytes(found.bytes)}`,
     );
@@ -140,11 +169,29 @@ export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
     if (first === undefined && problem !== undefined) {
       this.failWith(
         new NokvError('NOKV_CORRUPTION', `Damage found in the change log: ${problem.message}`, {
-          hint: 'Only the listed windows can be restored; a new full backup begins a new window',
+          hint: problem.hint === unreadableLogAdvice(problem) ? problem.hint : LOG_HINT,
           details: { findings: problems.length },
         }),
       );
     }
     return { ...report, log: { ...reportedLog(log), chunks, bytes } };
   }
+}
+
+function lagError({ newestMs, lagMs }: LagReport, maxLagMs: number, hasLog: boolean): NokvError {
+  const details = { lag_ms: lagMs ?? null, max_lag_ms: maxLagMs };
+  const hint = hasLog
+    ? FOLLOWER_HINT
+    : 'The target has no change log. Check the job that takes its full backups, or start a follower';
+  if (newestMs === undefined || lagMs === undefined)
+    return new NokvError('NOKV_UNHEALTHY', 'The change log covers no time', { hint, details });
+  const newest = `The newest restorable time, ${timeText(newestMs)},`;
+  if (lagMs < 0) {
+    return new NokvError('NOKV_UNHEALTHY', `${newest} is ${formatDuration(-lagMs)} in the future`, {
+      hint: 'Check the clock of this machine, and that of the database or cluster',
+      details,
+    });
+  }
+  const message = `${newest} is ${formatDuration(lagMs)} old, but --max-lag is ${durationArgument(maxLagMs)}`;
+  return new NokvError('NOKV_UNHEALTHY', message, { hint, details });
 }
