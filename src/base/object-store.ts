@@ -45,6 +45,15 @@ export interface S3Options {
   readonly endpoint?: string | undefined;
   /** Default: `AWS_REGION`, `AWS_DEFAULT_REGION`, or else `us-east-1`. */
   readonly region?: string | undefined;
+  /**
+   * Where requests name the bucket: `'virtual'` in the host name, or `'path'` in the path. Default: `'path'` with an `endpoint`, and
+   * otherwise `'virtual'` if the name of the bucket allows it.
+   */
+  readonly addressingStyle?: 'path' | 'virtual' | undefined;
+  /** The value of the header `x-amz-server-side-encryption` in every upload. Default: no header, so the default of the bucket applies. */
+  readonly sse?: 'AES256' | 'aws:kms' | 'aws:kms:dsse' | undefined;
+  /** The id or ARN of the KMS key, if `sse` begins with `aws:kms`. Without it, Amazon S3 takes its key `aws/s3`. */
+  readonly sseKmsKeyId?: string | undefined;
   /** Default: `AWS_ACCESS_KEY_ID`. */
   readonly accessKeyId?: string | undefined;
   /** Default: `AWS_SECRET_ACCESS_KEY`. */

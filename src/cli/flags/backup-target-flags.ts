@@ -14,6 +14,23 @@ export const backupTargetFlags = inGroup('S3', {
     env: 'NOKV_S3_REGION',
     helpValue: 'NAME',
   }),
+  's3-addressing-style': string({
+    description:
+      'whether requests name the bucket in the path or in the host name (default: path with an endpoint)',
+    env: 'NOKV_S3_ADDRESSING_STYLE',
+    options: ['path', 'virtual'],
+  }),
+  's3-sse': string({
+    description:
+      'request this server-side encryption in every upload: AES256, aws:kms or aws:kms:dsse (default: that of the bucket)',
+    env: 'NOKV_S3_SSE',
+    helpValue: 'KIND',
+  }),
+  's3-sse-kms-key-id': string({
+    description: 'id or ARN of the KMS key for --s3-sse aws:kms (default: the key aws/s3)',
+    env: 'NOKV_S3_SSE_KMS_KEY_ID',
+    helpValue: 'KEY',
+  }),
   's3-access-key-id': string({
     description: 'access key id (default: AWS_ACCESS_KEY_ID)',
     env: 'NOKV_S3_ACCESS_KEY_ID',
@@ -41,6 +58,10 @@ export function targetOptionsOf(flags: {
     s3: {
       endpoint: flags['s3-endpoint'],
       region: flags['s3-region'],
+      // Opening the target checks these values.
+      addressingStyle: flags['s3-addressing-style'] as S3Options['addressingStyle'],
+      sse: flags['s3-sse'] as S3Options['sse'],
+      sseKmsKeyId: flags['s3-sse-kms-key-id'],
       accessKeyId: flags['s3-access-key-id'],
       secretAccessKey: flags['s3-secret-access-key'],
       credentialProcess: flags['s3-credential-process'],

@@ -57,16 +57,27 @@ export class S3Bucket {
     return { Bucket: this.#settings.bucket, Key: this.#settings.prefix + name };
   }
 
+  /** Only the request that creates an object has the headers of server-side encryption. Amazon S3 refuses them in a read. */
+  #newObject(name: string): CreateMultipartUploadCommand['input'] {
+    const { sse } = this.#settings;
+    return { ...this.#object(name), ServerSideEncryption: sse?.kind, SSEKMSKeyId: sse?.keyId };
+  }
+
   #action(verb: string, name: string): string {
     return `${verb} ${this.#settings.location}/${name}`;
   }
 
   async put(name: string, Body: Uint8Array, { signal, guard }: Change): Promise<void> {
-    const input = { ...this.#object(name), Body, ContentMD5: md5Of(Body) };
-    await this.#connection.request(this.#action('write', name), signal, async (client, options) => {
-      await guard?.();
-      await client.send(new PutObjectCommand(input), options);
-    });
+    const input = { ...this.#newObject(name), Body, ContentMD5: md5Of(Body) };
+    await this.#connection.request(
+      this.#action('write', name),
+      signal,
+      async (client, options) => {
+        await guard?.();
+        await client.send(new PutObjectCommand(input), options);
+      },
+      { change: 'upload' },
+    );
   }
 
   /** Returns undefined if the object does not exist. */
@@ -105,7 +116,7 @@ export class S3Bucket {
         const removal = client.send(new DeleteObjectCommand(this.#object(name)), options);
         await unless('NoSuchKey', removal);
       },
-      { isDelete: true },
+      { change: 'delete' },
     );
   }
 
@@ -150,7 +161,8 @@ export class S3Bucket {
       this.#action('write', name),
       change.signal,
       (client, options) =>
-        client.send(new CreateMultipartUploadCommand(this.#object(name)), options),
+        client.send(new CreateMultipartUploadCommand(this.#newObject(name)), options),
+      { change: 'upload' },
     );
     const upload = { name, id };
     const partBytes = Math.max(partBytesMin, Math.ceil(source.bytes / PARTS_MAX));

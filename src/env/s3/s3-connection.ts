@@ -16,7 +16,7 @@ import {
   isBadCredentials,
   type S3Failure,
 } from './s3-failure.js';
-import type { S3Settings } from './s3-settings.js';
+import { isPathStyle, type S3Settings } from './s3-settings.js';
 import { S3Client } from './sdk.js';
 
 export interface RetryPolicy {
@@ -90,7 +90,8 @@ export class S3Connection {
       credentials: Object.assign(identity, { memoized: true }),
       region,
       defaultsMode: 'standard',
-      ...(endpoint === undefined ? {} : { endpoint, forcePathStyle: true }),
+      ...(endpoint === undefined ? {} : { endpoint }),
+      forcePathStyle: isPathStyle(settings),
       ignoreConfiguredEndpointUrls: true,
       maxAttempts: 1,
       retryMode: 'standard',
@@ -114,7 +115,7 @@ export class S3Connection {
     action: string,
     signal: AbortSignal | undefined,
     run: Attempt<T>,
-    { isDelete = false }: { readonly isDelete?: boolean } = {},
+    { change }: Pick<FailedRequest, 'change'> = {},
   ): Promise<T> {
     signal?.throwIfAborted();
     if (this.#isClosed) throw new ClosedError(action, 'backup target');
@@ -123,7 +124,7 @@ export class S3Connection {
     signal?.addEventListener('abort', abort);
     this.#running.add(controller);
     try {
-      return await this.#retry({ action, isDelete }, controller.signal, run);
+      return await this.#retry({ action, change }, controller.signal, run);
     } finally {
       this.#running.delete(controller);
       signal?.removeEventListener('abort', abort);
@@ -131,7 +132,7 @@ export class S3Connection {
   }
 
   async #retry<T>(
-    request: Pick<FailedRequest, 'action' | 'isDelete'>,
+    request: Pick<FailedRequest, 'action' | 'change'>,
     abortSignal: AbortSignal,
     run: Attempt<T>,
   ): Promise<T> {

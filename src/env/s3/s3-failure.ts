@@ -5,7 +5,7 @@
 import { NokvError, type NokvErrorCode } from '../../base/errors.js';
 import type { S3Credentials } from '../../base/object-store.js';
 import { HIDDEN } from '../../base/text/secrets.js';
-import type { S3Settings } from './s3-settings.js';
+import { isPathStyle, type S3Settings } from './s3-settings.js';
 
 export interface S3Failure {
   /** The error code of S3 or of the system, such as `SlowDown` or `ECONNRESET`. */
@@ -35,6 +35,12 @@ const TRANSIENT = /^(RequestTimeout|IncompleteBody|BadDigest|OperationAborted|\w
 const TLS_FAILURE = /CERT|^ERR_(TLS|SSL)_|^EPROTO$|^UNABLE_TO_/;
 /** Errors that concern the credentials themselves, and not the permissions that they give. */
 const BAD_CREDENTIALS = /Token|AccessKey|SignatureDoesNotMatch|InvalidSecurity/;
+/** How Alibaba Cloud OSS, Tencent Cloud COS and others refuse a request that names its bucket in the path. */
+const NEEDS_VIRTUAL_HOST =
+  /SecondLevelDomainForbidden|PathStyleDomainForbidden|virtual[- ]?(host|style)/i;
+/** The name with the bucket in front does not resolve, or the certificate does not cover it. */
+const UNKNOWN_HOST = /^(ENOTFOUND|ERR_TLS_CERT_ALTNAME_INVALID)$/;
+const ENCRYPTION = /\bKMS\b|server[- ]?side[- ]?encryption|encryption (method|header)/i;
 const MESSAGE_LENGTH_MAX = 300;
 
 export function failureOf(error: unknown): S3Failure {
@@ -72,7 +78,8 @@ export function isBadCredentials({ code, status, kind }: S3Failure): boolean {
 export interface FailedRequest {
   /** Completes "Cannot ...", such as `write s3://bucket/prefix/name`. */
   readonly action: string;
-  readonly isDelete: boolean;
+  /** Set if the request deletes an object, or begins to store one. */
+  readonly change?: 'delete' | 'upload' | undefined;
   readonly attempts: number;
   /** The credentials with which the last attempt may have been signed. */
   readonly credentials: readonly S3Credentials[];
@@ -86,7 +93,7 @@ const NO_DELETES: [NokvErrorCode, string] = [
 
 export function errorOf(
   failure: S3Failure,
-  { action, isDelete, attempts, credentials }: FailedRequest,
+  { action, change, attempts, credentials }: FailedRequest,
   settings: S3Settings,
 ): NokvError {
   const { code, status, kind } = failure;
@@ -100,12 +107,48 @@ export function errorOf(
   ];
   const reason = line.slice(0, MESSAGE_LENGTH_MAX).replace(/\.$/, '');
   const isDenied = kind === 'permanent' && (status === 403 || status === 405);
-  const forbidsDeletes = isDelete && isDenied && !isBadCredentials(failure);
-  const [nokvCode, hint] = forbidsDeletes ? NO_DELETES : adviceOf(failure, settings);
+  const forbidsDeletes = change === 'delete' && isDenied && !isBadCredentials(failure);
+  const [nokvCode, usualHint] = forbidsDeletes ? NO_DELETES : adviceOf(failure, settings);
+  const hint =
+    addressingHint(failure, settings) ??
+    encryptionHint(failure, change === 'upload', settings) ??
+    usualHint;
   const cause = forbidsDeletes ? 'the bucket or the credentials forbid deletes: ' : '';
   const message = `Cannot ${action}: ${cause}${reason}${notes.length > 0 ? ` (${notes.join(', ')})` : ''}`;
   const details = { target: settings.location, status: status ?? null, attempts };
   return new NokvError(nokvCode, message, { hint, details, retryable: kind !== 'permanent' });
+}
+
+function addressingHint({ code, message }: S3Failure, settings: S3Settings): string | undefined {
+  if (isPathStyle(settings) && NEEDS_VIRTUAL_HOST.test(`${code} ${message}`))
+    return 'The server wants the bucket in the host name: give --s3-addressing-style virtual, or the option s3.addressingStyle';
+  const { addressingStyle, bucket, endpoint } = settings;
+  if (addressingStyle !== 'virtual' || endpoint === undefined) return undefined;
+  if (!UNKNOWN_HOST.test(code) && code !== 'NoSuchBucket') return undefined;
+  const host = `${bucket}.${new URL(endpoint).hostname}`;
+  return `Requests go to ${host}. Check the bucket and the endpoint, which must not contain the bucket, or use the addressing style path`;
+}
+
+/** A policy that demands the header answers with a plain `AccessDenied`, so the hint for a denied upload names both causes. */
+function encryptionHint(
+  failure: S3Failure,
+  isUpload: boolean,
+  { sse }: S3Settings,
+): string | undefined {
+  const { code, message, status, kind } = failure;
+  if (kind !== 'permanent' || isBadCredentials(failure)) return undefined;
+  const isNamed = ENCRYPTION.test(`${code} ${message}`);
+  if (isNamed && status === 403 && /kms:/.test(message))
+    return 'Allow kms:Decrypt on the KMS key of the objects, and for writing also kms:GenerateDataKey';
+  if (!isUpload || !(isNamed || code === 'AccessDenied')) return undefined;
+  const flags = '--s3-sse and --s3-sse-kms-key-id, or the options s3.sse and s3.sseKmsKeyId';
+  if (isNamed)
+    return `Check which server-side encryption the bucket accepts and that its key is usable, and request it with ${flags}`;
+  const policy =
+    sse === undefined
+      ? 'a header for server-side encryption'
+      : `another encryption than ${sse.kind}, or another key`;
+  return `Allow s3:PutObject on the prefix. If the bucket's policy demands ${policy}, set it with ${flags}`;
 }
 
 function adviceOf(failure: S3Failure, settings: S3Settings): [NokvErrorCode, string] {

@@ -16,6 +16,12 @@ export interface S3Settings {
   /** Undefined for Amazon S3. */
   readonly endpoint: string | undefined;
   readonly region: string;
+  /** Undefined for the default: the path with an endpoint, and otherwise the choice of the SDK. */
+  readonly addressingStyle: S3Options['addressingStyle'];
+  /** The server-side encryption that uploads request. Undefined if they send no such header. */
+  readonly sse:
+    | { readonly kind: NonNullable<S3Options['sse']>; readonly keyId: string | undefined }
+    | undefined;
   /** Fixed credentials, a provider function, or a program with its arguments. */
   readonly credentials:
     | S3Credentials
@@ -27,6 +33,12 @@ type Variables = Readonly<Record<string, string | undefined>>;
 
 const BUCKET = /^[a-z0-9][\w.-]{1,253}[a-z0-9]$/i;
 const REGION = /^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$/i;
+const HOST_LABEL = /^[a-z0-9][a-z0-9-]{1,61}[a-z0-9]$/;
+/** The host name of a URL that has an IP address. */
+const IP_HOST = /^\[|^[\d.]+$/;
+const SSE_KINDS = ['AES256', 'aws:kms', 'aws:kms:dsse'] as const;
+/** The limit of AWS KMS. */
+const KEY_ID_LENGTH_MAX = 2048;
 /** What an HTTP header can carry. */
 export const PRINTABLE: RegExp = /^[\x21-\x7e]+$/;
 
@@ -50,14 +62,65 @@ export function s3SettingsOf(url: string, options: S3Options, variables: Variabl
     'us-east-1';
   if (!REGION.test(region))
     throw invalid(location, 'the region is not valid', 'A region looks like eu-west-1');
+  const endpoint = endpointOf(location, options, variables);
   return {
     location,
     bucket,
     prefix: folders.map((folder) => `${folder}/`).join(''),
-    endpoint: endpointOf(location, options, variables),
+    endpoint,
     region,
+    addressingStyle: addressingStyleOf({ location, bucket, endpoint }, options),
+    sse: sseOf(location, options),
     credentials: providerOf(location, options) ?? credentialsOf(location, options, variables),
   };
+}
+
+/** True if requests must name the bucket in their path. */
+export function isPathStyle({ addressingStyle, endpoint }: S3Settings): boolean {
+  return addressingStyle === undefined ? endpoint !== undefined : addressingStyle === 'path';
+}
+
+/** Refuses the style `virtual` where the SDK would silently use the path instead. */
+function addressingStyleOf(
+  { location, bucket, endpoint }: Pick<S3Settings, 'location' | 'bucket' | 'endpoint'>,
+  options: S3Options,
+): S3Settings['addressingStyle'] {
+  const style = firstOf(options.addressingStyle);
+  if (style === undefined || style === 'path') return style;
+  if (style !== 'virtual')
+    throw invalid(location, 'the addressing style is not valid', 'Give path or virtual');
+  const url = endpoint === undefined ? undefined : new URL(endpoint);
+  if (IP_HOST.test(url?.hostname ?? '')) {
+    const why = 'virtual-host addressing needs an endpoint with a host name, not an IP address';
+    throw invalid(
+      location,
+      why,
+      'Give the host name of the server, or use the addressing style path',
+    );
+  }
+  // A wildcard certificate covers only one label.
+  const labels = url?.protocol === 'http:' ? bucket.split('.') : [bucket];
+  if (labels.every((label) => HOST_LABEL.test(label))) return style;
+  const hint =
+    'Use the addressing style path, or a bucket whose name has 3 to 63 lowercase letters, digits and hyphens';
+  throw invalid(location, 'the name of the bucket cannot be a part of a host name', hint);
+}
+
+function sseOf(location: string, options: S3Options): S3Settings['sse'] {
+  const [text, keyId] = [firstOf(options.sse), firstOf(options.sseKmsKeyId)];
+  const kind = SSE_KINDS.find((one) => one === text);
+  if (text !== undefined && kind === undefined) {
+    const why = 'the kind of server-side encryption is not valid';
+    throw invalid(location, why, 'Give AES256, aws:kms or aws:kms:dsse');
+  }
+  if (keyId === undefined) return kind && { kind, keyId };
+  if (kind === undefined || kind === 'AES256') {
+    const hint = 'Give --s3-sse aws:kms or the option s3.sse too, or leave out the key';
+    throw invalid(location, 'a KMS key is given without server-side encryption by KMS', hint);
+  }
+  if (PRINTABLE.test(keyId) && keyId.length <= KEY_ID_LENGTH_MAX) return { kind, keyId };
+  const hint = `Give its id, alias or ARN, with at most ${KEY_ID_LENGTH_MAX} characters and no spaces`;
+  throw invalid(location, 'the KMS key is not valid', hint);
 }
 
 function endpointOf(location: string, options: S3Options, env: Variables): string | undefined {
