@@ -66,6 +66,8 @@ export class Counts {
   reportedRestores = 0;
   /** Stretches of a change log that were replayed, and compared with the next full backup. */
   replays = 0;
+  /** Prunes by age that removed a backup. */
+  prunesByAge = 0;
   /** Copies of a cluster that ran beside their original, and wrote a full backup to its target. */
   clones = 0;
   /** Users that lost their access. */

@@ -13,6 +13,7 @@ import { isExpected, retryOn } from '../../retry.js';
 import type { SimRun } from '../../run.js';
 import type { Machine } from '../../world/machine.js';
 import type { TimeRange, Receipts } from './receipts.js';
+import { RetentionAudit } from './retention-audit.js';
 
 export const TARGET = '/backups';
 /** Timestamps may be up to a second ahead of the clocks. */
@@ -21,6 +22,7 @@ export const CLOCK_SLACK_MS = 1100;
 const CATCH_UP_MS_MAX = 780_000;
 const RETRY_MS = 300;
 const BACKUP_EVERY_MS = 3000;
+const PRUNE_EVERY_MS = 4000;
 
 /** The process meets its own lock of the target, a backup loses its snapshot, or a restore cannot reach every node. */
 const PASSING = ['NOKV_LOCKED', 'NOKV_HISTORY_GONE', 'NOKV_REFUSED'] as const;
@@ -45,11 +47,13 @@ export class BackupHost {
   readonly #run: SimRun;
   readonly #receipts: Receipts;
   readonly #random: Prng;
+  readonly #retention: RetentionAudit;
 
   constructor(run: SimRun, receipts: Receipts) {
     this.#run = run;
     this.#receipts = receipts;
     this.#random = run.world.random('backup host');
+    this.#retention = new RetentionAudit(run, TARGET);
     this.machine = run.newMachine('backup-host');
   }
 
@@ -60,7 +64,11 @@ export class BackupHost {
     this.#run.start(this.machine, async (env) => {
       const store = await openTarget(env, TARGET);
       this.store = store;
-      await Promise.all([this.#follow(env, store), this.#takeBackups(env, store)]);
+      await Promise.all([
+        this.#follow(env, store),
+        this.#takeBackups(env, store),
+        this.#pruneByAge(env, store),
+      ]);
     });
   }
 
@@ -133,7 +141,22 @@ export class BackupHost {
   async prune(env: Env, store: ObjectStore, keep: number): Promise<void> {
     await insist(env, () => {
       this.backups.clear();
-      return pruneStore(env, store, keep);
+      this.#retention.notePruneByCount();
+      return pruneStore(env, store, keep).finally(() => this.#retention.notePruneByCount());
     });
+  }
+
+  /** Prunes at random times, also while the follower begins a chain. It skips its turn if the target is locked. */
+  async #pruneByAge(env: Env, store: ObjectStore): Promise<void> {
+    for (;;) {
+      await env.clock.sleep(this.#random.below(2 * PRUNE_EVERY_MS));
+      if (this.isCalm) return;
+      if (this.checkpointMs === 0) continue;
+      await this.#retention
+        .prune(env, store, (id) => this.backups.delete(id))
+        .catch((error: unknown) => {
+          if (!isExpected(error) && !hasCode(error, 'NOKV_LOCKED')) throw error;
+        });
+    }
   }
 }

@@ -76,6 +76,10 @@ export class TimelineAudit {
     });
   }
 
+  async restoreAt(disk: MemFs, at: number): Promise<void> {
+    await this.#onCopy(disk, (env) => this.#restore(env, { at }));
+  }
+
   async restoreBackup(disk: MemFs, id: number): Promise<void> {
     await this.#onCopy(disk, (env) => this.#restore(env, { id }));
   }

@@ -29,6 +29,7 @@ export const EMBEDDED_BACKUP: Scenario = {
     ...(['ingests', 'failed', 'unknown', 'owners', 'kills', 'powerCuts', 'migrations'] as const),
     ...(['changes', 'lostWatches', 'backups', 'restores', 'reportedRestores', 'replays'] as const),
     'slowDisks',
+    'prunesByAge',
   ],
   drawPlan: drawEmbeddedPlan,
   async run(run) {

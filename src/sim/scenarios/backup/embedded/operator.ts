@@ -9,6 +9,7 @@ import { insist, TARGET } from '../backup-host.js';
 import type { Application } from './application.js';
 import type { TimelineAudit } from './audit.js';
 import { type Consumer, Follower, Watcher } from './consumers.js';
+import { Pruner } from './pruner.js';
 import { Writer } from './writer.js';
 
 /** A seed has one round of each kind for this much of the plan's duration. */
@@ -26,6 +27,7 @@ export class EmbeddedOperator {
   readonly #writer: Writer;
   readonly #follower: Follower;
   readonly #watcher: Watcher;
+  readonly #pruner: Pruner;
 
   constructor(run: SimRun, app: Application, audit: TimelineAudit) {
     this.#run = run;
@@ -35,6 +37,7 @@ export class EmbeddedOperator {
     this.#writer = new Writer(run, app);
     this.#follower = new Follower(run, app);
     this.#watcher = new Watcher(run, app);
+    this.#pruner = new Pruner(run, app, audit);
   }
 
   /** Runs all rounds, and closes the database. @throws Violation */
@@ -75,6 +78,7 @@ export class EmbeddedOperator {
       () => writer.ingest(),
       () => this.#restart(),
       () => this.#maintain(),
+      () => this.#pruner.prune(),
     ];
     const steps: Step[] = [
       ...crashable,
