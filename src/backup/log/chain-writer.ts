@@ -180,7 +180,7 @@ export class ChainWriter {
     nonces = [],
     reportsUsers = false,
   }: ChangeBatch): Promise<void> {
-    this.#reportsUsers &&= reportsUsers;
+    if (point !== undefined || transactions.length > 0) this.#reportsUsers &&= reportsUsers;
     if (unknown !== undefined) await this.#markUnknown(unknown);
     for (const transaction of transactions) {
       const earliestMs = Math.max(this.checkpointMs + 1, isInterleaved === true ? 0 : this.#lastMs);

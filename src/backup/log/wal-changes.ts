@@ -2,7 +2,7 @@
  * Reads a database's changes for the change log, from the WAL and the history that watchers use (docs/internals/architecture.md). A
  * transaction here is one WAL record or one ingest.
  *
- * Of the system family, only the empty Redis key and the users are logged. A restored database needs no other row to be current: the
+ * The log has only two system rows: the empty Redis key and the users. A restored database needs no other one to be current: the
  * gateway rebuilds its key counts and its expiry index, an import checks its position against the rows, and receipts serve only the
  * members of the original.
  */
