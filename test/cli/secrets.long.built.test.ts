@@ -147,7 +147,7 @@ describe('servers', () => {
   });
 
   it('write no secret into files or logs', async () => {
-    // The LOCK files hold the command lines while the processes run.
+    // The LOCK files name the commands while the processes run.
     expect(readFileSync(join(home, 'data/store/LOCK'), 'utf8')).toContain('serve');
     expect(filesWithMarker('data')).toEqual([]);
     for (const server of servers.toReversed()) await server.end('SIGTERM');

@@ -15,6 +15,7 @@ import { jsonLine, parseObject } from '../../base/files/json-file.js';
 import { hideSecrets } from '../../base/text/secrets.js';
 import { hasOnePidSpacePerBoot } from '../platform/boot-id.js';
 import { errnoOf } from '../system-error.js';
+import { holderName } from './holder-name.js';
 
 export interface LockRecord {
   readonly pid: number;
@@ -57,7 +58,7 @@ export function ownLockRecord(host: Host, signs: Partial<LifeSigns> = {}): LockR
     startTime: ownStartTime(host.pid),
     bootId: host.bootId,
     host: host.name,
-    command: hideSecrets(process.argv).join(' ').slice(0, COMMAND_CHARS_MAX),
+    command: holderName().slice(0, COMMAND_CHARS_MAX),
     since: new Date().toISOString(),
     kernelLock: false,
     pidSpace: ownPidSpace(),

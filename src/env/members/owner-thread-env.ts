@@ -10,6 +10,7 @@ import { createNodeHost } from '../node-host.js';
 import { NodeMemory } from '../node-memory.js';
 import { NodeRandom } from '../node-random.js';
 import { nodeThreadMemory } from '../node-thread-memory.js';
+import { inheritHolderName } from '../lock/holder-name.js';
 import { inheritPackagePlaces } from '../optional-package.js';
 import { usePlatformQuoting } from '../platform/shells.js';
 import { forwardingLog } from '../workers/job-channel.js';
@@ -33,8 +34,10 @@ export interface OwnerThreadParts {
 export function enterOwnerThread(): OwnerThreadParts {
   const port = parentPort;
   assert(port !== null, 'owner: started outside a worker thread');
-  const { start, logLevel, workerUrl, argv, packagePlaces } = workerData as OwnerThreadData;
+  const { start, logLevel, workerUrl, argv, holderName, packagePlaces } =
+    workerData as OwnerThreadData;
   process.argv = argv;
+  inheritHolderName(holderName);
   inheritPackagePlaces(packagePlaces);
   usePlatformQuoting();
   const log = forwardingLog(port, logLevel);

@@ -8,6 +8,7 @@ import {
   type OwnerStart,
   type OwnerThread,
 } from '../../base/member-site.js';
+import { holderName } from '../lock/holder-name.js';
 import { packagePlaces } from '../optional-package.js';
 import type { JobLogLine } from '../workers/job-channel.js';
 import { startThread } from '../workers/start-thread.js';
@@ -34,6 +35,7 @@ export interface OwnerThreadData {
   readonly workerUrl: string | undefined;
   /** The lock names the command, and loads an optional package. */
   readonly argv: string[];
+  readonly holderName: string;
   readonly packagePlaces: readonly (string | undefined)[];
 }
 
@@ -49,6 +51,7 @@ export function startOwnerThread(
     logLevel,
     workerUrl: workerUrl?.href,
     argv: process.argv,
+    holderName: holderName(),
     packagePlaces: packagePlaces(),
   };
   const worker = startThread(

@@ -17,6 +17,7 @@ export interface JobWorkerData {
   /** Present if the worker serves the calls of a directory instead of jobs. Its locks name the command, and load an optional package. */
   readonly program?: {
     readonly argv: string[];
+    readonly holderName: string;
     readonly packagePlaces: readonly (string | undefined)[];
   };
 }
