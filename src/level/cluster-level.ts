@@ -22,6 +22,7 @@ import {
   isClusterRows,
   type ReachedPlace,
   reachPlace,
+  refuseUnusableKey,
 } from './cluster-place.js';
 import { LevelError, rethrow } from './errors.js';
 import { type Data, decodeTo } from './format.js';
@@ -101,7 +102,7 @@ export class ClusterLevel<K = string, V = string> extends AbstractLevel<Data, K,
    * console.log((await level.get('ada')).born); // 1815
    * await level.close();
    * ```
-   * @throws TypeError if `place` is none of these.
+   * @throws TypeError if `place` is none of these, or if the options have an `encryptionKey`.
    */
   constructor(place: ClusterPlace, options?: ClusterLevelOptions<K, V>) {
     if (typeof place !== 'string' && !Array.isArray(place) && !isClusterRows(place)) {
@@ -109,6 +110,7 @@ export class ClusterLevel<K = string, V = string> extends AbstractLevel<Data, K,
         'Cannot open: give the addresses of a cluster, or a client or collection without encodings',
       );
     }
+    refuseUnusableKey(options);
     super(MANIFEST, options);
     this.#place = place;
   }

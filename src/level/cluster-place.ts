@@ -18,6 +18,15 @@ export function isClusterRows(place: unknown): place is DatabaseRows {
   return (place as { readonly hasByteRows?: unknown } | null | undefined)?.hasByteRows === true;
 }
 
+/** An adapter that opens no workdir cannot apply a key, and ignoring one would leave the rows plain unnoticed. @throws TypeError */
+export function refuseUnusableKey(options: object | null | undefined): void {
+  const given = (options ?? {}) as { readonly encryptionKey?: unknown };
+  if (!('encryptionKey' in given) || given.encryptionKey === false) return;
+  throw typeError(
+    'Cannot use encryptionKey: this adapter opens no workdir. Give the key to the call that opens the database, or to each store',
+  );
+}
+
 /** @throws (rejects) the errors of `connect`; TypeError if the options name an encoding */
 export async function reachPlace(
   place: ClusterPlace,

@@ -150,7 +150,8 @@ export default class SstBuild extends BaseCommand<typeof SstBuild> {
     options: TableWriterOptions,
   ): Promise<BuiltTable[]> {
     const columnFamily = this.flags['column-family'];
-    const db = await openDb(createNodeEnv(), scratch);
+    // The input and the tables are plain, so the variable of a key does not apply to the rows in between.
+    const db = await openDb(createNodeEnv(), scratch, { encryptionKey: false });
     let rows = 0;
     const progress = await this.#progress('Sorting', source, () => rows);
     try {

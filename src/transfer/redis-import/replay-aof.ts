@@ -54,7 +54,9 @@ export async function replayAof<T>(
   options: ReplayOptions,
   use: (replayed: Replayed) => Promise<T>,
 ): Promise<T> {
-  const store = await openDatabaseStore({ ...env, clock: stopped(env.clock) }, options.scratch, {});
+  // An import into a cluster takes no key, so the variable of one must not prevent the scratch database.
+  const scratchEnv = { ...env, clock: stopped(env.clock), keyVariables: undefined };
+  const store = await openDatabaseStore(scratchEnv, options.scratch, {});
   try {
     const { backend } = store;
     const base = await loadSnapshot(backend, files[0] as AofSource, options);
