@@ -20,7 +20,13 @@ export const keyOfSeed = (seed: number): Partial<typeof KEY> => keyIf(seed % 4 =
 /** Returns an environment that encrypts a directory without key files, for the tests of a single kind of file. */
 export function encrypting(env: Env, workdir: string): Env {
   const dataKey = importKey(SIM_KEY);
-  return withEncryption(env, { workdir, dataKey, keyId: dataKey.id, difference: undefined });
+  return withEncryption(env, {
+    workdir,
+    dataKey,
+    keyId: dataKey.id,
+    keyFile: new Uint8Array(0),
+    difference: undefined,
+  });
 }
 
 /** Requires that no file holds a magic number of the engine, or one of `markers`. */

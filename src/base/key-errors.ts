@@ -15,7 +15,10 @@ export function keyError(
   const give = `Give its key with ${option} or --${KEY_FLAGS[option]}`;
   const id = keyId === undefined ? '' : ` Its id is ${keyId}.`;
   const [why, hint] = {
-    'key-missing': ['it is encrypted, and no key was given', give],
+    'key-missing': [
+      'it is encrypted, and no key was given',
+      id === '' ? give : `${give}.${id.slice(0, -1)}`,
+    ],
     'key-wrong': ['it is encrypted with another key', `${give}.${id} The data is not damaged`],
     'not-encrypted': [
       'a key was given, but it is not encrypted',

@@ -33,6 +33,8 @@ export interface WorkdirEncryption {
   readonly dataKey: SecretKey;
   /** The id of the user's key with which the key file was sealed when it was read. */
   readonly keyId: string;
+  /** The bytes of that key file. */
+  readonly keyFile: Uint8Array;
   /** Describes for an operator how the two key files differ. It is undefined if they agree. */
   readonly difference: string | undefined;
 }

@@ -103,6 +103,13 @@ export interface TargetSealing {
   repair(lock: TargetLock, signal?: AbortSignal): Promise<boolean>;
   /** Seals the data key with another key, after proving that it is the data key of the stored objects. */
   changeKey(lock: TargetLock, key: SecretKey, signal?: AbortSignal): Promise<void>;
+  /**
+   * Reads the key files again if that is due, or if `isForced` is set, and puts back lost ones. A writer that runs for long calls it often.
+   * @throws (rejects) LockedError if both are lost and another process has the lock of the target; the errors of the store
+   */
+  keepKeyFiles(isForced: boolean, signal?: AbortSignal): Promise<void>;
+  /** Returns the id of the key that the key files needed when they were last read or written. */
+  lastKeyId(): string | undefined;
   /** Returns the name under which an object is stored. Call it after `read`. */
   storedName(name: string): string;
   /** Returns a reader whose ranges all belong to one version of the object. Only a range that reaches past the end proves the length. */

@@ -290,6 +290,11 @@ class Follower implements LogFollower {
     const { clock } = this.#env;
     const startMs = clock.monotonicMs();
     try {
+      if (this.#store.sealing !== undefined)
+        await this.#store.sealing.keepKeyFiles(
+          this.#stopping !== undefined || this.#failures > 0,
+          this.#abort.signal,
+        );
       if (!(await this.#round(this.#writer ?? (await this.#open()))))
         return backoffMs(this.#quickGaps - 1, CHUNK_EVERY_MS, GAP_PAUSE_MAX_MS);
       if (this.#failures > 0) this.#env.log.write('info', 'change log is written again', {});

@@ -7,7 +7,8 @@ import type { Keys, SecretKey } from '../../base/key-types.js';
 
 /**
  * Returns the first key that the workdir's key files still name. After `changeKey`, the user may have thrown the other keys away, so a
- * target with one of them could be unreadable from its first day. @throws NokvError NOKV_DENIED; IoError
+ * target with one of them could be unreadable from its first day.
+ * @throws NokvError NOKV_DENIED; NOKV_BUSY while the key files are lost; IoError
  */
 export function inheritedKey(fs: Fs, workdir: string, keys: Keys, target: string): SecretKey {
   const copies = WORKDIR_KEY_NAMES.map((name) => {
@@ -17,6 +18,17 @@ export function inheritedKey(fs: Fs, workdir: string, keys: Keys, target: string
   const ids = parseKeyFiles(workdir, WORKDIR_KEY_FILE, copies).map(({ keyId }) => keyId);
   const key = keys.find(({ id }) => ids.includes(id));
   if (key !== undefined) return key;
+  if (ids.length === 0) {
+    throw new NokvError(
+      'NOKV_BUSY',
+      `Cannot create ${target}: the key files of ${workdir} are lost`,
+      {
+        hint: 'Do not close the database, which has the last copy of its data key. Give backupKey, or retry when it has put them back',
+        retryable: true,
+        details: { workdir },
+      },
+    );
+  }
   const message = `Cannot create ${target}: the key with which ${workdir} was opened no longer opens it`;
   throw new NokvError('NOKV_DENIED', message, {
     hint: 'Give backupKey, or open the database again with its present key',

@@ -6,6 +6,7 @@
  * Callers see plain names and plain lengths. Objects without a sealed name, such as the key files, are invisible to them.
  */
 import { unreachable } from '../../base/assert.js';
+import type { Env } from '../../base/env.js';
 import { CorruptionError } from '../../base/errors.js';
 import { SEALED_NAME } from '../../base/files/marker-names.js';
 import { MIB } from '../../base/limits.js';
@@ -14,6 +15,7 @@ import type {
   ObjectStore,
   RangeReader,
   StoredObject,
+  TargetLock,
   TargetSealing,
 } from '../../base/object-store.js';
 import { sourceOf } from '../target/directory-store.js';
@@ -33,7 +35,11 @@ import { type GivenKeys, type TargetCipher, TargetKeys } from './target-keys.js'
 const TURN_NAMES = 128;
 
 /** Returns a store that encrypts `inner`. It reads nothing yet. */
-export function sealedStore(env: SealingEnv, inner: ObjectStore, given: GivenKeys): ObjectStore {
+export function sealedStore(
+  env: SealingEnv & Pick<Env, 'log'>,
+  inner: ObjectStore,
+  given: GivenKeys,
+): ObjectStore {
   return new SealedStore(env, inner, new TargetKeys(env, given));
 }
 
@@ -52,6 +58,8 @@ class SealedStore extends ForwardingStore {
       create: (lock, signal) => keys.create(inner, lock, signal),
       repair: (lock, signal) => keys.repair(inner, lock, signal),
       changeKey: (lock, key, signal) => keys.changeKey(inner, lock, key, signal),
+      keepKeyFiles: (isForced, signal) => keys.keeper.keep(inner, isForced, signal),
+      lastKeyId: () => keys.keeper.keyId,
       storedName: (name) => keys.cipher?.names.seal(name) ?? name,
       rangesOf: (name) => this.#rangesOf(name),
       around: (other) => new SealedStore(env, other, keys),
@@ -60,6 +68,11 @@ class SealedStore extends ForwardingStore {
 
   override get sealing(): TargetSealing {
     return this.#sealing;
+  }
+
+  override async lock(folder: string, signal?: AbortSignal): Promise<TargetLock> {
+    const lock = await this.inner.lock(folder, signal);
+    return folder === '' ? this.#keys.keeper.around(this.inner, lock, signal) : lock;
   }
 
   /** Returns undefined if the target does not exist yet. */

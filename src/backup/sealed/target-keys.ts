@@ -15,6 +15,7 @@ import {
 } from '../../base/crypto/key-file.js';
 import { NameCipher } from '../../base/crypto/sealed-name.js';
 import { newKey } from '../../base/crypto/secret-key.js';
+import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import {
   BACKUPS_NAME,
@@ -27,6 +28,7 @@ import { keyError } from '../../base/key-errors.js';
 import type { Keys, SecretKey } from '../../base/key-types.js';
 import type { ObjectStore, TargetKeyState, TargetLock } from '../../base/object-store.js';
 import { isPlainMarker, recordId } from '../format.js';
+import { KeyFileKeeper, readCopies } from './key-file-keeper.js';
 import type { SealingEnv } from './sealed-object.js';
 
 export interface GivenKeys {
@@ -56,10 +58,12 @@ export class TargetKeys {
   cipher: TargetCipher | undefined;
   /** Set before the first put. From then on the data key stays, even if the path comes to lead to another target. */
   isInUse = false;
+  readonly keeper: KeyFileKeeper;
   readonly #env: SealingEnv;
   readonly #given: GivenKeys;
 
-  constructor(env: SealingEnv, given: GivenKeys) {
+  constructor(env: SealingEnv & Pick<Env, 'log'>, given: GivenKeys) {
+    this.keeper = new KeyFileKeeper(env);
     this.#env = env;
     this.#given = given;
   }
@@ -96,9 +100,10 @@ export class TargetKeys {
   /** Implements `TargetSealing.create`. */
   async create(store: ObjectStore, lock: TargetLock, signal: Signal): Promise<void> {
     const dataKey = (this.isInUse ? this.cipher?.dataKey : undefined) ?? newKey(this.#env);
-    const bytes = encodeKeyFile(this.#env, TARGET_KEY_FILE, dataKey, this.keyOfNewTarget());
+    const key = this.keyOfNewTarget();
+    const bytes = encodeKeyFile(this.#env, TARGET_KEY_FILE, dataKey, key);
     await write(store, lock, [BACKUPS_NAME, KEY_NAME], bytes, signal);
-    this.#adopt(dataKey);
+    this.#adopt(dataKey, bytes, key.id);
   }
 
   /** Implements `TargetSealing.changeKey`. */
@@ -121,15 +126,14 @@ export class TargetKeys {
     // The copy that has just been proven is replaced last.
     const other = found.file.name === KEY_NAME ? BACKUPS_NAME : KEY_NAME;
     await write(store, lock, [other, found.file.name], bytes, signal);
+    this.#adopt(found.dataKey, bytes, key.id);
   }
 
   async #find(store: ObjectStore, signal: Signal): Promise<Found | undefined> {
     const place = store.location;
     // The listing comes first, because a creator writes the key files before any object.
     const top = (await store.listDirect('', signal)).map(({ name }) => name);
-    const copies: KeyFileCopy[] = [];
-    for (const name of [KEY_NAME, BACKUPS_NAME])
-      copies.push({ name, bytes: await store.get(name, signal) });
+    const copies = await readCopies(store, signal);
     const [key, marker] = copies.map(({ bytes }) => bytes);
     // A workdir has a key file too, and is reported as what it is.
     if (marker === undefined && top.includes(CURRENT_NAME)) return undefined;
@@ -142,7 +146,7 @@ export class TargetKeys {
     const usedIds = await this.#usedIds(store, copies, top, signal);
     const opened = openKeyFiles({ place, kind: TARGET_KEY_FILE, copies, keys, known, usedIds });
     if (this.isInUse && opened.dataKey.id !== this.cipher?.dataKey.id) throw replacedTarget(place);
-    this.#adopt(opened.dataKey);
+    this.#adopt(opened.dataKey, opened.file.bytes, opened.file.keyId);
     return { ...opened, top };
   }
 
@@ -174,9 +178,14 @@ export class TargetKeys {
     return [...new Set(names.map((name) => fits(name) ?? closed))];
   }
 
-  #adopt(dataKey: SecretKey): void {
-    if (dataKey.id !== this.cipher?.dataKey.id)
+  /** `bytes` are those of the key file, which needs the key `keyId`. */
+  #adopt(dataKey: SecretKey, bytes: Uint8Array, keyId: string): void {
+    if (this.cipher === undefined || dataKey.id !== this.cipher.dataKey.id)
       this.cipher = { dataKey, names: new NameCipher(dataKey) };
+    this.keeper.remember({
+      file: { bytes, keyId, dataKeyId: dataKey.id },
+      names: this.cipher.names,
+    });
   }
 }
 

@@ -167,6 +167,28 @@ export function openKeyFiles(request: KeyFilesRequest): OpenedKeyFiles {
   throw keyError(place, kind.option, reason, fitting[0].file.keyId);
 }
 
+/** A process that holds a data key reads its key files again at this interval. */
+export const KEY_FILES_CHECK_MS = 10_000;
+
+/**
+ * Compares the copies with a data key that the caller holds. `own` is an intact copy of that key, if there is one. `lost` names the
+ * missing and damaged copies. A copy of another data key is neither. @throws FormatError
+ */
+export function surveyKeyFiles(
+  place: string,
+  kind: KeyFileKind,
+  copies: readonly KeyFileCopy[],
+  dataKeyId: string,
+): { readonly own: KeyFile | undefined; readonly lost: readonly string[] } {
+  const intact = parseKeyFiles(place, kind, copies);
+  return {
+    own: intact.find((file) => file.dataKeyId === dataKeyId),
+    lost: copies
+      .map(({ name }) => name)
+      .filter((name) => intact.every((file) => file.name !== name)),
+  };
+}
+
 function describeDifference(
   copies: readonly KeyFileCopy[],
   intact: readonly KeyFile[],
@@ -186,6 +208,8 @@ function describeDifference(
 
 export function lostKeyFile(place: string): CorruptionError {
   const what = 'both key files are missing, damaged, or belong to other data';
-  const hint = 'Put back a copy of its own NOKV-KEY. No repair can read the data without that file';
+  const hint =
+    'Put back a copy of its own NOKV-KEY. No repair can read the data without that file. ' +
+    'If a program or a follower still has it open, leave that running, because it puts the key files back';
   return new CorruptionError(what, { file: place, offset: 0 }, { hint });
 }

@@ -85,6 +85,7 @@ const LONG_WORK: Readonly<Record<string, LongWork>> = {
     hint: `The rows are unchanged, but an unfinished index cannot be read. ${AGAIN}`,
   },
   'key:change': { label: 'Changing the key', hint: `One of the two keys works. ${AGAIN}` },
+  'key:show': reading('Reading'),
   largest: reading('Measuring'),
   'migrate:init': { label: 'Converting the workdir', hint: UNCHANGED },
   'migrate:plan': reading('Checking'),

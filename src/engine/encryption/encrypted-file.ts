@@ -1,6 +1,7 @@
 /**
  * A file whose content is one stream of AES-256-CTR, under a key that derives from the data key and the file's random salt. The header
- * (label, salt, zeros, checksum) is stored twice, in different sectors. Page: docs/internals/formats/encryption.md.
+ * (label, salt, zeros, checksum) is stored twice, in different sectors, and a table has another copy of the salt (salt-copy.ts).
+ * Page: docs/internals/formats/encryption.md.
  *
  * Two ciphertexts for one offset would reveal the XOR of their plaintexts. So only the handle that has created the file may write, and only
  * at the end of its earlier writes. After a failed write, it may only repeat that write. After a truncation of written bytes, it may not
@@ -19,10 +20,10 @@ import { LOG_HEADER_BYTES } from '../../log/record-log.js';
 import { findSyncTrailers, SYNC_TRAILER_BYTES } from '../../log/sync-trailer.js';
 import { readAsyncFrom } from '../files/read-async.js';
 import { readU32, writeU32 } from '../../base/bytes/codec.js';
+import { encodeSaltCopy, readSaltCopy, SALT_BYTES, SALT_COPY_CHARS } from './salt-copy.js';
 
 const BLOCK_BYTES = 16;
 const SALT_AT = LOG_HEADER_BYTES;
-export const SALT_BYTES = 32; // on disk, frozen
 const HEADER_BYTES = 256; // on disk, frozen
 const CHECKSUM_AT = HEADER_BYTES - 4;
 const COPY_AT = CONTENT_AT - HEADER_BYTES;
@@ -63,6 +64,21 @@ export function readHeader(stored: FsFile): Uint8Array | undefined {
   return undefined;
 }
 
+const saltIn = (header: Uint8Array): Uint8Array => header.subarray(SALT_AT, SALT_AT + SALT_BYTES);
+
+/** Returns the salt from a header, or else from the end of a table. @throws IoError if a header is unreadable and no copy is intact */
+function readSalt(stored: FsFile): Uint8Array | undefined {
+  let header: Uint8Array | undefined;
+  try {
+    header = readHeader(stored);
+  } catch (error) {
+    const salt = error instanceof IoError ? readSaltCopy(stored) : undefined;
+    if (salt === undefined) throw error;
+    return salt;
+  }
+  return header === undefined ? readSaltCopy(stored) : saltIn(header);
+}
+
 function isIntact(header: Uint8Array, length: number): boolean {
   return (
     length === HEADER_BYTES && readU32(header, CHECKSUM_AT) === crc32(header, 0, CHECKSUM_AT) >>> 0
@@ -92,14 +108,23 @@ export class EncryptedFile implements FsFile {
   /** `header` is given for a file that has just been created. It is stored with the first write. */
   constructor(file: FsFile, dataKey: SecretKey, header?: Uint8Array) {
     this.path = file.path;
-    this.stored = { file, offset: CONTENT_AT };
+    const saltCopyAt = header && ((position: number) => this.#saltCopyAt(header, position));
+    this.stored = { file, offset: CONTENT_AT, saltCopyAt };
     this.#file = file;
     this.#dataKey = dataKey;
     this.#mayHaveTrailer = file.path.endsWith('.wal');
     this.#header = header;
     if (header === undefined) return;
-    this.#key = this.#keyOf(header);
+    this.#key = this.#keyOf(saltIn(header));
     this.#writeAt = 0;
+  }
+
+  #saltCopyAt(header: Uint8Array, position: number): string {
+    const keyStream = crypt(
+      cipherAt(this.#key as KeyObject, position),
+      new Uint8Array(SALT_COPY_CHARS),
+    );
+    return encodeSaltCopy(saltIn(header), keyStream);
   }
 
   read(target: Uint8Array, start: number, length: number, position: number): number {
@@ -117,17 +142,17 @@ export class EncryptedFile implements FsFile {
     return count;
   }
 
-  /** Never rejects. After a failure, `#decrypt` tries both copies of the header, and reports the error. */
+  /** Never rejects. After a failure, `#decrypt` tries all copies of the salt, and reports the error. */
   async #readKeyLater(): Promise<void> {
     const header = new Uint8Array(HEADER_BYTES);
     const count = await readAsyncFrom(this.#file, header, 0, HEADER_BYTES, COPY_AT).catch(() => 0);
-    if (isIntact(header, count)) this.#key ??= this.#keyOf(header);
+    if (isIntact(header, count)) this.#key ??= this.#keyOf(saltIn(header));
   }
 
-  /** Without an intact header, the bytes stay as they are stored, and fail the checksum of their reader. */
+  /** Without an intact salt, the bytes stay as they are stored, and fail the checksum of their reader. */
   #decrypt(bytes: Uint8Array, position: number): void {
     if (bytes.length === 0 || isUnwritten(bytes)) return;
-    this.#key ??= this.#keyOf(readHeader(this.#file));
+    this.#key ??= this.#keyOf(readSalt(this.#file));
     if (this.#key === undefined) return;
     const trailers = this.#mayHaveTrailer ? findSyncTrailers(bytes, position) : undefined;
     const kept = trailers?.map((at) =>
@@ -154,8 +179,7 @@ export class EncryptedFile implements FsFile {
       bytes.set(crypt(cipher, bytes.subarray(at, at + PIECE_BYTES)), at);
   }
 
-  #keyOf(header: Uint8Array | undefined): KeyObject | undefined {
-    const salt = header?.subarray(SALT_AT, SALT_AT + SALT_BYTES);
+  #keyOf(salt: Uint8Array | undefined): KeyObject | undefined {
     return salt && createSecretKey(this.#dataKey.derive('file', salt));
   }
 

@@ -4,8 +4,9 @@ import { importKey, secretBytes } from '../../base/crypto/secret-key.js';
 import type { Env, FileStat, Fs, JobEnv } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 import type { SecretKey, SentEncryption, WorkdirEncryption } from '../../base/key-types.js';
-import { contentBytes, encodeHeader, EncryptedFile, SALT_BYTES } from './encrypted-file.js';
+import { contentBytes, encodeHeader, EncryptedFile } from './encrypted-file.js';
 import { encodeLabel } from './label.js';
+import { SALT_BYTES } from './salt-copy.js';
 
 /** The files that hold no rows, and that are read without a key, with their drafts. */
 const PLAIN =

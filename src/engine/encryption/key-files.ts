@@ -4,11 +4,13 @@
  */
 import {
   encodeKeyFile,
+  type KeyFile,
   type KeyFileCopy,
   lostKeyFile,
   type OpenedKeyFiles,
   openKeyFiles,
   parseKeyFiles,
+  surveyKeyFiles,
   WORKDIR_KEY_FILE,
 } from '../../base/crypto/key-file.js';
 import { newKey } from '../../base/crypto/secret-key.js';
@@ -33,7 +35,7 @@ export function readEncryption(env: Env, workdir: string): WorkdirEncryption | u
   const opened = openKeys(env, workdir, keysOf(env, 'encryptionKey'));
   if (opened === undefined) return undefined;
   const { dataKey, file, difference } = opened;
-  return { workdir, dataKey, keyId: file.keyId, difference };
+  return { workdir, dataKey, keyId: file.keyId, keyFile: file.bytes, difference };
 }
 
 /** Gives a workdir without a database a data key, which the first key of `env` opens. The caller holds the lock. @throws IoError */
@@ -41,7 +43,7 @@ export async function createKeyFiles(env: Env, workdir: string): Promise<Workdir
   const [dataKey, key] = [newKey(env), keysOf(env, 'encryptionKey')[0] as SecretKey];
   const bytes = encodeKeyFile(env, WORKDIR_KEY_FILE, dataKey, key);
   await runOffThread(writeCopiesSteps(env.fs, workdir, WORKDIR_KEY_NAMES, bytes));
-  return { workdir, dataKey, keyId: key.id, difference: undefined };
+  return { workdir, dataKey, keyId: key.id, keyFile: bytes, difference: undefined };
 }
 
 /** Replaces a missing, damaged or foreign key file by a copy of the good one. A failure is only logged, because one file suffices. */
@@ -97,10 +99,56 @@ export async function changeWorkdirKey(
   return previous;
 }
 
+/** The content of a key file, and the id of the key that opens it. */
+export type KeyFileContent = Pick<KeyFile, 'bytes' | 'keyId'>;
+
+/**
+ * Reads the key files of an open database, and puts back the lost ones if its data is still there. They get the content of the other copy,
+ * or else `last`. The data key is never sealed again, because the key of this process may have been retired. Resolves to the next `last`.
+ * @throws (rejects) LockedError during a change of the key; FormatError, IoError
+ */
+export async function keepKeyFiles(
+  env: Env,
+  { workdir, dataKey }: WorkdirEncryption,
+  last: KeyFileContent,
+): Promise<KeyFileContent> {
+  const fs = env.fs.plain ?? env.fs;
+  const survey = (): { readonly own: KeyFile | undefined; readonly lost: readonly string[] } => {
+    const copies = WORKDIR_KEY_NAMES.map((name) => readCopy(fs, workdir, name));
+    const { own, lost } = surveyKeyFiles(workdir, WORKDIR_KEY_FILE, copies, dataKey.id);
+    // A failed read proves no loss. The file may hold the result of a change of the key.
+    const proven = lost.filter((name) =>
+      copies.some((copy) => copy.name === name && copy.failure === undefined),
+    );
+    const hasData =
+      proven.length > 0 && usedIdsOf(fs, workdir, namesIn(fs, workdir)).includes(dataKey.id);
+    return { own, lost: hasData ? proven : [] };
+  };
+  const first = survey();
+  let content = first.own ?? last;
+  // Taking the lock would create a workdir that was deleted, so the proof comes first.
+  if (first.lost.length === 0) return content;
+  await withKeyLock({ ...env, fs }, workdir, async () => {
+    const { own, lost } = survey();
+    content = own ?? content;
+    if (lost.length === 0) return;
+    await runOffThread(writeCopiesSteps(fs, workdir, lost, content.bytes, own?.name));
+    env.log.write('warn', 'lost key files put back', {
+      workdir,
+      files: lost.join(', '),
+      keyId: content.keyId,
+    });
+  });
+  return content;
+}
+
+const namesIn = (fs: Fs, workdir: string): readonly string[] =>
+  fs.stat(workdir)?.isDirectory === true ? fs.list(workdir) : [];
+
 function openKeys(env: Env, workdir: string, keys: Keys): OpenedKeyFiles | undefined {
   const fs = env.fs.plain ?? env.fs;
   // The listing comes first, because a process that creates the database writes the key files before all others.
-  const names = fs.stat(workdir)?.isDirectory === true ? fs.list(workdir) : [];
+  const names = namesIn(fs, workdir);
   const copies = WORKDIR_KEY_NAMES.map((name) => readCopy(fs, workdir, name));
   const hasData = names.some(isDataName);
   const usedIds = hasData ? usedIdsOf(fs, workdir, names) : [];

@@ -50,10 +50,15 @@ export function encodeProperties(
   options: TableOptionsRecord,
   external: ExternalFacts | undefined,
   sizeSamples: string | undefined,
+  saltCopyAt?: (offsetInPayload: number) => string,
 ): Uint8Array {
   const bounds = { lower: toHex(meta.lower), upper: toHex(meta.upper) };
   const fields = { ...meta, ...bounds, options, external, sizeSamples };
-  return new TextEncoder().encode(JSON.stringify(fields));
+  const [json, encoder] = [JSON.stringify(fields), new TextEncoder()];
+  if (saltCopyAt === undefined) return encoder.encode(json);
+  // This field comes last, because a reader finds it by its distance from the end of the file (encryption/salt-copy.ts).
+  const start = `${json.slice(0, -1)},"saltCopy":"`;
+  return encoder.encode(`${start}${saltCopyAt(encoder.encode(start).length)}"}`);
 }
 
 /** Decodes the payload of the block at `offset` of `file`, which is `bytes` long. @throws CorruptionError */

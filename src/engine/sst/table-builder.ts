@@ -246,6 +246,7 @@ export class TableBuilder {
     const index = this.#part(this.#index.finish());
     const tombstones = this.#part(encodeRangeTombstones(this.#tombstones));
     const external = this.#options.external?.();
+    const saltCopyAt = this.#file.stored?.saltCopyAt;
     const properties = this.#part(
       encodeProperties(
         meta,
@@ -258,6 +259,7 @@ export class TableBuilder {
         },
         external,
         this.#sizes.bytes < TABLE_STEP_MIN ? undefined : encodeSizeSamples(this.#sizes.finish()),
+        saltCopyAt && ((at) => saltCopyAt(tombstones.offset + tombstones.size + at)),
       ),
     );
     const bytes = properties.offset + properties.size + FOOTER_BYTES;

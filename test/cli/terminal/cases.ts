@@ -66,6 +66,7 @@ export const INSTANT: Cases<Case> = {
     before: ['put k v --create -w secret --encryption-key-file ../old.key'],
   },
   'key create': { args: '' },
+  'key show': { args: '--of ../shop --file ../old.key' },
   manifest: DB,
   'manifest check': DB,
   'manifest dump': DB,
