@@ -6,6 +6,7 @@ import { type TargetOptions, withTarget } from '../backup/target/target.js';
 import { withKeys } from '../base/keys.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { type ClusterBackupOptions, connectAndBackUp } from './backup-cluster.js';
+import { nodeKeyWarning } from './node-key-warning.js';
 import {
   type AbandonOptions,
   abandonRestore,
@@ -17,12 +18,15 @@ import {
 export function backupClusterAt(
   flags: ClusterFlags,
   target: string,
-  options: ClusterBackupOptions & TargetOptions,
+  options: ClusterBackupOptions & TargetOptions & { readonly onWarning?: (text: string) => void },
 ): Promise<ClusterBackupRecord> {
   const env = withKeys(createNodeEnv(), options);
-  return withTarget(env, target, options, (store) => {
+  return withTarget(env, target, options, async (store) => {
     const cluster = { addresses: flags.cluster ?? '', credentials: credentialsOf(flags) };
-    return connectAndBackUp(env, cluster, store, options);
+    const record = await connectAndBackUp(env, cluster, store, options);
+    const warning = nodeKeyWarning(env, store);
+    if (warning !== undefined) options.onWarning?.(warning);
+    return record;
   });
 }
 

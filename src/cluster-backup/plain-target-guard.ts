@@ -1,11 +1,14 @@
 /**
- * Keeps the rows of encrypted stores out of a plain target, unless the user has asked for one. Each store says in its status whether its
- * workdir is encrypted. A store that does not answer is not counted, because a backup must work while a minority is down.
+ * Keeps the rows of encrypted stores out of a plain target, unless the user has asked for one. From cluster version 4 on, the cluster
+ * record says whether a store has had a key. Below that version, each store says in its status whether its workdir is encrypted. A store
+ * that does not answer is then not counted, because a backup must work while a minority is down.
  */
 import type { Env } from '../base/env.js';
 import { NokvError, TimeoutError } from '../base/errors.js';
 import type { ObjectStore } from '../base/object-store.js';
 import type { Nodes } from '../client/routing/nodes.js';
+import { CLUSTER_VERSION_OF_PROTOCOL_8 } from '../rpc/messages/cluster-record.js';
+import { encryptionRuleOf } from '../rpc/messages/encryption-rule.js';
 import { isPdStore } from '../rpc/pd-region.js';
 
 const STATUS_TIMEOUT_MS = 5_000;
@@ -28,9 +31,9 @@ export class PlainTargetGuard {
     this.#isNeeded = target.sealing === undefined && env.keys?.backupKey === undefined;
   }
 
-  /** @throws (rejects) NokvError NOKV_INVALID if a store is encrypted; TimeoutError if no store answers */
+  /** @throws (rejects) NokvError NOKV_INVALID if the cluster is encrypted; TimeoutError if no store answers */
   async check(): Promise<void> {
-    if (!this.#isNeeded) return;
+    if (!this.#isNeeded || this.#isSettledByRecord()) return;
     const hasAnswer = await this.#askStores();
     if (this.#refusal !== undefined) throw this.#refusal;
     if (hasAnswer) return;
@@ -40,9 +43,18 @@ export class PlainTargetGuard {
 
   /** Requests the statuses in the background, so that a frozen store cannot delay the log. @throws NokvError NOKV_INVALID */
   checkIfDue(): void {
+    if (!this.#isNeeded || this.#isSettledByRecord()) return;
     if (this.#refusal !== undefined) throw this.#refusal;
     const isDue = this.#env.clock.monotonicMs() - this.#checkedMs >= CHECK_EVERY_MS;
-    if (this.#isNeeded && isDue) void this.#askStores();
+    if (isDue) void this.#askStores();
+  }
+
+  /** Returns false below cluster version 4. Every connection keeps the record current. @throws NokvError NOKV_INVALID */
+  #isSettledByRecord(): boolean {
+    const { record } = this.#nodes;
+    const rule = encryptionRuleOf(record);
+    if (rule === 'backups' || rule === 'all') throw plainTarget(this.#location, undefined);
+    return record.version >= CLUSTER_VERSION_OF_PROTOCOL_8;
   }
 
   /** Resolves to true if some store has answered. Never rejects. */
@@ -58,10 +70,11 @@ export class PlainTargetGuard {
   }
 }
 
-function plainTarget(location: string, storeId: number): NokvError {
-  const message = `Cannot back up into ${location} without a key: store ${storeId} is encrypted`;
+function plainTarget(location: string, storeId: number | undefined): NokvError {
+  const what = storeId === undefined ? 'the cluster' : `store ${storeId}`;
+  const message = `Cannot back up into ${location} without a key: ${what} is encrypted`;
   return new NokvError('NOKV_INVALID', message, {
     hint: 'Give --backup-key-file, with a new target if this one is plain. To store the rows unencrypted, give --backup-key-file none',
-    details: { option: 'backupKey', storeId },
+    details: { option: 'backupKey', ...(storeId !== undefined && { storeId }) },
   });
 }

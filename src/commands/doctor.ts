@@ -106,7 +106,7 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
 
   async #diagnoseCluster(bundle?: Bundle): Promise<Diagnosis> {
     const { ClusterSurveyor } = await import('../diagnose/cluster-surveyor.js');
-    const { exposedFilesOf } = await import('../diagnose/node-summaries.js');
+    const { exposedFilesOf, plainFoldersOf } = await import('../diagnose/node-summaries.js');
     const surveyor = new ClusterSurveyor(this.flags);
     const survey = await surveyor.examine();
     if (bundle !== undefined) {
@@ -114,7 +114,8 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
       bundle.parts = await clusterParts(surveyor.admin, survey, bundle.onMissing);
     }
     const exposedFiles = await exposedFilesOf(surveyor.admin, survey);
-    return diagnoseCluster({ ...survey, exposedFiles }, this.flags);
+    const plainFolders = await plainFoldersOf(surveyor.admin, survey);
+    return diagnoseCluster({ ...survey, exposedFiles, plainFolders }, this.flags);
   }
 
   async #diagnoseWorkdir(workdir: string, bundle?: Bundle): Promise<Diagnosis> {

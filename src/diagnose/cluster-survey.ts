@@ -103,6 +103,9 @@ export function clusterSurvey(
     controlPlane: answer === undefined ? 'none' : controlPlane,
     controlPlaneError: answer instanceof Error ? oneStatement(answer.message) : '',
     controlPlaneMembers,
+    plainMembers: examination?.members
+      .filter(({ isEncrypted }) => isEncrypted !== true)
+      .map(({ storeId }) => nodeNameOf(storeId)),
     missingVotes: missingVotes(controlPlaneMembers),
     clocks: clockSurvey(statuses),
     blockedMoves: operators

@@ -58,6 +58,20 @@ export async function exposedFilesOf(
   return (await Promise.all(lines)).flat();
 }
 
+/** Returns one line for each folder in which an encrypted store has set plain files aside. */
+export async function plainFoldersOf(
+  admin: ClusterAdmin,
+  { stores }: ClusterSurvey,
+): Promise<string[]> {
+  const lines = stores
+    .filter(({ isEncrypted }) => isEncrypted)
+    .map(async ({ id, address }) => {
+      const { view } = await fetchSummary(admin, address);
+      return (view?.plainFolders ?? []).map((path) => `${nodeNameOf(id)}: ${path}`);
+    });
+  return (await Promise.all(lines)).flat();
+}
+
 /** Returns the address of the cluster page of the first PD member that serves one. A member of an older release does not report it. */
 export async function clusterPageOf(
   admin: ClusterAdmin,

@@ -117,6 +117,10 @@ export interface ClusterSurvey {
   readonly restore?: string | undefined;
   /** The private files of nodes that all users of their machines may read. Absent if the survey did not ask. */
   readonly exposedFiles?: readonly string[] | undefined;
+  /** The names of the PD members that have answered without a key. Absent if the survey did not ask. */
+  readonly plainMembers?: readonly string[] | undefined;
+  /** The folders in which encrypted stores have set plain files aside. Absent if the survey did not ask. */
+  readonly plainFolders?: readonly string[] | undefined;
   /** Descriptions of what the survey could not check. */
   readonly unchecked: readonly string[];
   /** Returns the output of `nokv regions explain`. Each call examines all regions. */

@@ -41,6 +41,8 @@ export const VERSION_OF_RUNS = 6;
 export const VERSION_OF_ENCRYPTION = 7;
 /** From this version on, the status of a store and PD's list of stores end with the progress of Raft snapshots. */
 export const VERSION_OF_SNAPSHOT_STATUS = 8;
+/** From this version on, a message with a cluster record ends with the record's encryption rule. */
+export const VERSION_OF_ENCRYPTION_RULE = 8;
 export const NONCE_BYTES = 16;
 export const PROOF_BYTES = 32;
 

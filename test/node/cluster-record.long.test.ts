@@ -144,7 +144,7 @@ async function writeSkew(db: ClusterClient, options = {}): Promise<number> {
 }
 
 describe.each([
-  ['a new cluster', false, { version: 3, isolation: 'serializable' }],
+  ['a new cluster', false, { version: 4, isolation: 'serializable' }],
   ['an existing cluster', true, { version: 1, isolation: 'snapshot' }],
 ])('%s', (_name, isLegacy, settings) => {
   beforeEach(() => {
@@ -230,7 +230,7 @@ it('a PD that is rebuilt from empty disks learns the record from the stores', as
   for (const member of range(3)) cluster.killPd(member);
   const empty = { workdir: '/new', isFirstStart: true };
   await world.settled(Promise.all(range(3).map((member) => cluster.startPd({ member, ...empty }))));
-  expect(await cluster.agreed()).toEqual({ ...record, version: 3, isolation: 'snapshot' });
+  expect(await cluster.agreed()).toEqual({ ...record, version: 4, isolation: 'snapshot' });
 });
 
 it('the members of an empty PD choose the same one of two clusters that call it', async () => {

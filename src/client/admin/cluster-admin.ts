@@ -31,6 +31,7 @@ import {
   type ClusterSettings,
   raiseVersion,
   readSettings,
+  setEncryptionRule,
   setHistory,
   setIsolation,
   type VersionChange,
@@ -167,6 +168,10 @@ export class ClusterAdmin {
 
   setHistory(historyMs: number): Promise<ClusterSettings> {
     return this.#run((session) => setHistory(session, historyMs));
+  }
+
+  setEncryptionRule(rule: 'lifted' | 'unset'): Promise<ClusterSettings> {
+    return this.#run((session) => setEncryptionRule(session, rule));
   }
 
   /** Returns the users and roles. */

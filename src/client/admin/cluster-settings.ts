@@ -1,4 +1,4 @@
-/** Reads and changes the cluster record on all nodes of a cluster, for `nokv cluster info`, `upgrade`, `isolation` and `history`. */
+/** Reads and changes the cluster record on all nodes of a cluster, for `nokv cluster info`, `upgrade`, `isolation` and the like. */
 import { hasCode, NokvError } from '../../base/errors.js';
 import { causeClause } from '../../base/text/one-statement.js';
 import { isPdStore, pdMemberOf, pdStoreId } from '../../rpc/pd-region.js';
@@ -7,11 +7,13 @@ import {
   CLUSTER_VERSION_MAX,
   CLUSTER_VERSION_MIN,
   CLUSTER_VERSION_OF_PROTOCOL_4,
+  CLUSTER_VERSION_OF_PROTOCOL_8,
   type ClusterRecord,
   type DefaultIsolation,
   LEGACY_RECORD,
   mergeRecords,
 } from '../../rpc/messages/cluster-record.js';
+import { withEncryptionRule } from '../../rpc/messages/encryption-rule.js';
 import { HISTORY_MS_MAX, HISTORY_MS_MIN } from '../../rpc/messages/history-window.js';
 import type { RestoreState } from '../../rpc/messages/restore-state.js';
 import type { NodeStatus, StoreAddress } from '../../rpc/messages/status.js';
@@ -93,7 +95,10 @@ export async function raiseVersion(session: AdminSession): Promise<VersionChange
     });
   });
   const record = mergeRecords(before.record, { ...before.record, version: CLUSTER_VERSION_MAX });
-  return { before, after: await write(what, before, record, session) };
+  const after = await write(what, before, record, session);
+  if (after.record.encryption === record.encryption) return { before, after };
+  // The encrypted stores have set the encryption rule. A plain backup trusts the record from now on, so the other stores need it at once.
+  return { before, after: await write(what, after, after.record, session) };
 }
 
 /**
@@ -138,6 +143,20 @@ export async function setHistory(
   return write(what, before, { ...before.record, history }, session);
 }
 
+/**
+ * Lifts the encryption rule, or with `unset` lets the stores derive it from their keys again. A majority of the stores must answer.
+ * @throws NokvError NOKV_REFUSED without that majority, or below cluster version 4
+ */
+export async function setEncryptionRule(
+  session: AdminSession,
+  rule: 'lifted' | 'unset',
+): Promise<ClusterSettings> {
+  const what = 'change the encryption rule';
+  const before = await readForChange(what, session, CLUSTER_VERSION_OF_PROTOCOL_8);
+  const revision = (before.record.encryption?.revision ?? 0) + 1;
+  return write(what, before, withEncryptionRule(before.record, rule, revision), session);
+}
+
 /** Stores the state of a restore, and returns the settings afterwards. A later state of another process wins. @throws as `write` */
 export function setRestore(
   session: AdminSession,
@@ -147,8 +166,12 @@ export function setRestore(
   return write('record the state of the restore', before, { ...before.record, restore }, session);
 }
 
-/** Reads the settings for a change that needs cluster version 2. @throws NokvError NOKV_REFUSED below it, or without a majority */
-export function readForChange(what: string, session: AdminSession): Promise<ClusterSettings> {
+/** Reads the settings for a change that needs a cluster version. @throws NokvError NOKV_REFUSED below it, or without a majority */
+export function readForChange(
+  what: string,
+  session: AdminSession,
+  version = CLUSTER_VERSION_OF_PROTOCOL_4,
+): Promise<ClusterSettings> {
   return readWithIdentity(session, ({ nodes, record }) => {
     if (!hasMajority(nodes)) {
       const reasons = nodes.filter(({ problem }) => problem !== '').map(reasonOf);
@@ -157,8 +180,8 @@ export function readForChange(what: string, session: AdminSession): Promise<Clus
       });
     }
     // The nodes of a cluster that is still starting have no record yet.
-    if (record.version >= CLUSTER_VERSION_OF_PROTOCOL_4 || record === BLANK_RECORD) return;
-    throw new NokvError('NOKV_REFUSED', `Cannot ${what}: it needs cluster version 2`, {
+    if (record.version >= version || record === BLANK_RECORD) return;
+    throw new NokvError('NOKV_REFUSED', `Cannot ${what}: it needs cluster version ${version}`, {
       hint: 'Upgrade all nodes, and run "nokv cluster upgrade"',
     });
   });

@@ -48,6 +48,7 @@ import {
 } from '../../rpc/messages/restore-state.js';
 import { RestoredCheck } from './check-restored.js';
 import { ClusterSink } from './cluster-sink.js';
+import { checkPlainStores } from './plain-stores.js';
 import { type ClusterAddress, RestoreSession } from './restore-session.js';
 import { spreadRegions } from './spread-regions.js';
 import { removeStaging } from '../../backup/restore/staging-directory.js';
@@ -62,6 +63,8 @@ export interface AbandonOptions {
 export interface ClusterRestoreOptions extends RestoreChoice, MeterOptions, AbandonOptions {
   /** The size of the regions that the restore creates. Default: 64 MiB, which leaves them room to grow. */
   readonly regionBytes?: number | undefined;
+  /** Receives the warning about stores without a key, before any row is written. */
+  readonly onPlainStores?: ((warning: string) => void) | undefined;
 }
 
 const REGION_BYTES = 64 * MIB;
@@ -92,6 +95,8 @@ export async function restoreIntoCluster(
     if (state.value === 0 && state.finishedId === source.restoreId)
       return repeatedRestoreOf(source, await checkRestored(env, session, source, options));
     if (state.value === 0 && (await session.hasRows())) throw notEmpty(state);
+    const warning = await checkPlainStores(env, session.admin, source);
+    if (warning !== undefined) options.onPlainStores?.(warning);
     const run = () => new ClusterRestore(env, session, source, options).run();
     return restoredBackupOf(source, await pin.holdDuring(source.backup.id, run));
   } finally {

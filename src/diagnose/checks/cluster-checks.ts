@@ -9,6 +9,7 @@ import { formatCountOf, formatDuration } from '../../base/text/units.js';
 import { alarmFindings } from './alarm-checks.js';
 import { type Candidate, type Diagnosis, diagnosisOf, type Finding } from './diagnosis.js';
 import { checkDisk } from './disk-check.js';
+import { checkEncryption } from './encryption-checks.js';
 import { checkExposure } from './exposure-check.js';
 
 type ClusterFlags = AccessFlags & { readonly cluster?: string | undefined };
@@ -111,21 +112,8 @@ export function diagnoseCluster(survey: ClusterSurvey, flags: ClusterFlags): Dia
       ),
     ...REGION_RULES.map((rule) => checkRegions(rule, survey, cluster)),
     checkExposure(survey.exposedFiles),
-    checkEncryption(survey),
+    ...checkEncryption(survey),
   ]);
-}
-
-/** PD places replicas without regard to keys, so one store whose key was forgotten exposes the rows. */
-function checkEncryption({ stores }: ClusterSurvey): Candidate {
-  const plain = stores.filter(({ state, isEncrypted }) => state !== 'down' && !isEncrypted);
-  const hasEncrypted = stores.some(({ isEncrypted }) => isEncrypted);
-  return {
-    id: 'partly-encrypted',
-    severity: 'warning',
-    summary: 'Some stores are encrypted, but these keep their rows in plain files.',
-    evidence: hasEncrypted ? plain.map(({ id, address }) => `store ${id} at ${address}`) : [],
-    advice: 'Rejoin each of them with a key, one at a time. See docs/operations/encryption.md.',
-  };
 }
 
 function checkPdVoters({ missingVotes }: ClusterSurvey): Candidate {

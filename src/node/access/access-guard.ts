@@ -30,6 +30,7 @@ import { EXPIRED, found, refused, refusedFor, type Reply } from '../../raftstore
 import type { AccessCall } from '../../rpc/messages/access.js';
 import { labelOf, type Request, type Result, type RpcResponse } from '../../rpc/messages/calls.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4, type Remote } from '../../rpc/messages/cluster-record.js';
+import { encryptionRuleOf } from '../../rpc/messages/encryption-rule.js';
 import type { RpcServerOptions } from '../../rpc/net/server.js';
 import type { AccessControl, StoreService } from '../../rpc/services.js';
 import { isAdminAction, type Need, needOf } from './call-rules.js';
@@ -287,5 +288,12 @@ function auditFieldsOf({ call, regionId }: Request): LogFields {
   if (call.kind === 'access' && call.offer) fields['revision'] = peekCatalog(call.offer).revision;
   if (call.kind !== 'record' || call.merge === undefined) return fields;
   const { version, isolation, history, bannedStores } = call.merge;
-  return { version, isolation, history_ms: history.value, banned_stores: bannedStores.join(',') };
+  const encryption = call.merge.encryption && { encryption: encryptionRuleOf(call.merge) };
+  return {
+    version,
+    isolation,
+    history_ms: history.value,
+    banned_stores: bannedStores.join(','),
+    ...encryption,
+  };
 }

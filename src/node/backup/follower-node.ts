@@ -1,5 +1,6 @@
 /** The process behind `nokv backup follow`: the target, the metrics endpoint, and the follower of a cluster. */
 import { followCluster } from '../../cluster-backup/follow/follow-cluster.js';
+import { nodeKeyWarning } from '../../cluster-backup/node-key-warning.js';
 import type { LogLevel } from '../../base/env.js';
 import type { S3Options } from '../../base/object-store.js';
 import { type ClusterFlags, credentialsOf, seedAddressesOf } from '../../client/connect-to.js';
@@ -69,6 +70,9 @@ export async function startFollowerNode(options: FollowerNodeOptions): Promise<F
   } finally {
     signal.removeEventListener('abort', cancel);
   }
+  const warning = nodeKeyWarning(env, store);
+  if (warning !== undefined)
+    env.log.write('warn', 'backups use the key of a node', { message: warning });
   const started = follower;
   const stop = (): Promise<void> => started.stop().finally(close);
   return { follower, location: store.location, metricsUrl: metrics?.url, stop };

@@ -10,6 +10,7 @@ import { type TlsStats, tlsStats } from '../../config/tls-stats.js';
 import { CURRENT_NAME } from '../../engine/files/file-names.js';
 import { isReadableByAll } from '../../env/private-files.js';
 import { processFigures, runtimeText } from '../../env/process-facts.js';
+import { plainSetAsideDirectories } from '../../raftstore/lifecycle/set-aside.js';
 import type { Peer } from '../../raftstore/peer.js';
 import { membersOf } from '../../raftstore/status/store-status.js';
 import { ALARM_KINDS } from '../../rpc/messages/alarms.js';
@@ -75,6 +76,9 @@ export class NodeMonitor {
       latency: node.server.times.latency(),
       certificate: due && { renewMs: due.renew_ms, expiresMs: due.expires_ms },
       exposedFiles: this.#exposedFiles(),
+      plainFolders:
+        node.db.db.parts.env.encryption &&
+        plainSetAsideDirectories(this.#env.fs, this.#options.workdir),
       lastBackupMs: node.cluster.record.lastBackup.value,
       isPdLeader: extras.isPdLeader?.(),
       pageUrl: extras.pageUrl?.(),

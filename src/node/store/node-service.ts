@@ -15,11 +15,15 @@ import { found, type Reply } from '../../raftstore/responses.js';
 import type { Store } from '../../raftstore/store.js';
 import type { Request, RpcResponse } from '../../rpc/messages/calls.js';
 import {
+  bannedError,
   BLANK_RECORD,
+  checkRemote,
+  mergeRecords,
   type ClusterRecord,
   type RecordHolder,
   type Remote,
 } from '../../rpc/messages/cluster-record.js';
+import { encryptionRuleOf } from '../../rpc/messages/encryption-rule.js';
 import type { IdentityMessage, PeerMessage } from '../../rpc/messages/peer.js';
 import type { LocalViews } from '../../rpc/node-views.js';
 import type { StoreService, Transport } from '../../rpc/services.js';
@@ -68,6 +72,7 @@ export class NodeService implements StoreService, RecordHolder {
 
   observe(remote: Remote): void {
     const isTrusted = this.record.identity === 0 && this.#mayAdoptFrom(remote);
+    this.#mustHaveKey(remote);
     observeNode(this.#cluster, remote, isTrusted);
     // A spare store without a cluster id adopts no identity before it gets a replica, but its gateway already serves the cluster's keys.
     const isSpare =
@@ -75,7 +80,32 @@ export class NodeService implements StoreService, RecordHolder {
     if (isSpare && hasCatalog(remote)) this.#cluster.access.borrow(remote.catalog);
     // The check uses the remote record, because this store's own copy changes only after a sync. A wiped store without an identity
     // does not store the remote record at all.
-    if (remote.record.bannedStores.includes(this.#store.options.storeId)) this.#store.stopBanned();
+    const { storeId } = this.#store.options;
+    if (remote.record.bannedStores.includes(storeId))
+      this.#store.stopRefused(bannedError('Cannot go on', storeId));
+  }
+
+  /**
+   * Stops an empty store of an encrypted cluster that was given neither a key nor `none`. A node sends its record before any Raft message,
+   * so no row arrives first. A store that has replicas already goes on. @throws NokvError NOKV_REFUSED
+   */
+  #mustHaveKey(remote: Remote): void {
+    if (this.#env.keys?.encryptionKey !== undefined || this.#regions.peers.size > 0) return;
+    if (encryptionRuleOf(mergeRecords(this.record, remote.record)) !== 'all') return;
+    // The rule of another cluster must not stop this store.
+    checkRemote(this.record, remote);
+    const reason = new NokvError(
+      'NOKV_REFUSED',
+      'Cannot join without a key: the cluster is encrypted',
+      {
+        hint:
+          'This store has received no rows. Start it on an empty workdir with --join and --encryption-key-file FILE. ' +
+          'For plain files, give --encryption-key-file none',
+        details: { option: 'encryptionKey' },
+      },
+    );
+    this.#store.stopRefused(reason);
+    throw reason;
   }
 
   /**

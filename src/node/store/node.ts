@@ -28,6 +28,8 @@ import {
   type IntegrityOptions,
   withIntegrityChecks,
 } from './integrity-checks.js';
+import { AdminSession } from '../../client/admin/admin-session.js';
+import { KeyCensus } from './key-census.js';
 import { LockJanitor } from './lock-janitor.js';
 import { NodeService } from './node-service.js';
 import { startReplicaRepair } from './replica-repair.js';
@@ -137,8 +139,9 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
   let janitor: LockJanitor | undefined;
   let splitter: AutoSplitter | undefined;
   let access: AccessGuard | undefined;
+  let census: KeyCensus | undefined;
   const close = (): void => {
-    for (const part of [service, access, janitor, splitter, transport, pd]) part?.close();
+    for (const part of [service, access, janitor, splitter, census, transport, pd]) part?.close();
   };
   let opened: CheckedStore | undefined;
   try {
@@ -170,6 +173,7 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
     const serverOptions = { storeId, tls, secret, access, onOverload, allowEverybody, clientsRoom };
     const server = await serveRpc(env, options.listen, serverOptions, service);
     if (pd !== undefined) ({ janitor, splitter } = startBackgroundTasks(env, options, opened, pd));
+    census = startKeyCensus(env, options, opened);
     const stopRepair = startReplicaRepair(env, opened, transport, options);
     const closeAll = closerOf(opened, server, close);
     const stop = (): Promise<void> => {
@@ -200,6 +204,18 @@ function connectorOf(
 ): () => Promise<ReachedCluster> {
   const addresses = options.stores.map(({ address }) => address);
   return () => reachAs(env, addresses, clientIdentityOf(options, opened), CLIENT_TIMEOUT_MS);
+}
+
+function startKeyCensus(
+  env: Env,
+  options: NodeOptions,
+  opened: OpenedStore,
+): KeyCensus | undefined {
+  if (opened.db.db.parts.env.encryption === undefined) return undefined;
+  return new KeyCensus(env, opened.cluster, () => {
+    const addresses = opened.store.addressBook.list(new Set()).map(({ address }) => address);
+    return new AdminSession(env, addresses, {}, clientIdentityOf(options, opened));
+  });
 }
 
 /** Starts the background work of a store with PD. */

@@ -13,11 +13,13 @@ import {
   BLANK_RECORD,
   CLUSTER_VERSION_MAX,
   CLUSTER_VERSION_OF_PROTOCOL_4,
+  CLUSTER_VERSION_OF_PROTOCOL_8,
   type ClusterRecord,
   identityText,
   LEGACY_RECORD,
   mergeRecords,
 } from '../../rpc/messages/cluster-record.js';
+import { encryptionRuleOf, withEncryptionRule } from '../../rpc/messages/encryption-rule.js';
 import { laterRestore, NO_RESTORE, type RestoreState } from '../../rpc/messages/restore-state.js';
 import { isPdStore } from '../../rpc/pd-region.js';
 import { CatalogCopy } from './catalog-copy.js';
@@ -28,6 +30,8 @@ import { recordPut, storePut } from '../lifecycle/initial-metadata.js';
 export class ClusterState {
   /** The users and roles. */
   readonly access: CatalogCopy;
+  /** Called after each durable change of the record. */
+  onChange: (() => void) | undefined = undefined;
   readonly #db: ClusterDb;
   readonly #log: Log;
   #store: StoreRow;
@@ -135,18 +139,32 @@ export class ClusterState {
   merge(other: ClusterRecord): Promise<void> {
     return this.serialize(async () => {
       checkMergeable(this.record, other);
-      const record = mergeRecords(this.record, other);
+      const record = this.#mergedWith(other);
       if (record === this.record) return;
       await this.#keepRow({ record, proposal: record.identity === 0 ? this.proposal : 0 });
       const { identity, version, isolation } = record;
-      const fields = { identity: identityText(identity), version, isolation };
+      const encryption = record.encryption && { encryption: encryptionRuleOf(record) };
+      const fields = { identity: identityText(identity), version, isolation, ...encryption };
       if (identity !== 0) this.#log.write('info', 'cluster record changed', fields);
+      this.onChange?.();
     });
+  }
+
+  /** A store with a key never holds a record that could say so and does not. Returns the present record itself if nothing changes. */
+  #mergedWith(other: ClusterRecord): ClusterRecord {
+    const record = mergeRecords(this.record, other);
+    const hasKey =
+      this.#db.db.parts.env.encryption !== undefined && !isPdStore(this.#store.storeId);
+    const isDue =
+      hasKey &&
+      record.version >= CLUSTER_VERSION_OF_PROTOCOL_8 &&
+      encryptionRuleOf(record) === 'unset';
+    return isDue ? withEncryptionRule(record, 'backups') : record;
   }
 
   /** Starts `merge` in the background unless one is running. Connections offer their record again every second. */
   learn(other: ClusterRecord): void {
-    if (this.#isLearning || mergeRecords(this.record, other) === this.record) return;
+    if (this.#isLearning || this.#mergedWith(other) === this.record) return;
     this.#isLearning = true;
     this.merge(other)
       .catch((error: unknown) => {

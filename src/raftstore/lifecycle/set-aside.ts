@@ -3,11 +3,12 @@
  * cannot be renamed. The subdirectory has a fixed name until it is complete, and no store starts while that name exists.
  */
 import type { Fs } from '../../base/env.js';
-import { NokvError } from '../../base/errors.js';
+import { IoError, NokvError } from '../../base/errors.js';
 import { shellWord } from '../../base/text/shell-word.js';
 import { isStrayName } from '../../base/files/stray-names.js';
 import { directorySync, type SyncSteps } from '../../base/files/sync-steps.js';
 import { LOCK_NAME, MODE_NAME } from '../../engine/files/file-names.js';
+import { hasKeyFile } from '../../engine/files/key-file-names.js';
 import { makeDirectorySteps } from '../../engine/files/durable-directory.js';
 import { readMode, writeModeSteps } from '../../engine/files/mode-file.js';
 
@@ -50,6 +51,25 @@ export function setAsideDirectories(fs: Fs, workdir: string): string[] {
   return fs
     .list(workdir)
     .flatMap((name) => (name.startsWith(PREFIX) ? fs.join(workdir, name) : []));
+}
+
+/** Returns the directories whose old files are not encrypted. A directory that cannot be read counts as plain. */
+export function plainSetAsideDirectories(fs: Fs, workdir: string): string[] {
+  const orElse = <T>(read: () => T, fallback: T): T => {
+    try {
+      return read();
+    } catch (error) {
+      if (!(error instanceof IoError)) throw error;
+      return fallback;
+    }
+  };
+  const isPlain = (directory: string): boolean =>
+    fs.stat(directory)?.isDirectory === true &&
+    !hasKeyFile(fs, directory) &&
+    !fs.list(directory).every(stays);
+  return orElse(() => setAsideDirectories(fs, workdir), []).filter((directory) =>
+    orElse(() => isPlain(directory), true),
+  );
 }
 
 /** @throws NokvError NOKV_REFUSED if only some of the files have been set aside */

@@ -7,6 +7,7 @@ import { BACKUP_CALLS } from './backup.js';
 import { type Call, PREDECESSORS_MAX, type Request, type RequestId } from './calls.js';
 import { CHANGES_CALLS } from './changes-codec.js';
 import { type ExecuteCall, readExecuteCall, writeExecuteCall } from './execute.js';
+import { withRecordTrailer, writeRecordTrailer } from './cluster-record.js';
 import type { FieldReader } from './field-reader.js';
 import { FOLLOW_CALLS } from './follow-codec.js';
 import { BULK_CALLS } from './ingest-codec.js';
@@ -61,6 +62,8 @@ export function writeRequest(
   }
   writeCall(writer, call);
   if (call.kind === 'report') writeStatusTrailer(writer, call.status, protocol);
+  else if (call.kind === 'record' && call.merge !== undefined)
+    writeRecordTrailer(writer, call.merge, protocol);
   writer.end();
 }
 
@@ -108,7 +111,9 @@ export function readRequest(reader: FieldReader): Request {
     tag = reader.u8();
   }
   const restoreRun = tag === CALL_OF_RESTORE ? reader.read() : undefined;
-  const call = readCall(reader, restoreRun === undefined ? tag : reader.u8());
+  let call = readCall(reader, restoreRun === undefined ? tag : reader.u8());
+  if (call.kind === 'record' && call.merge !== undefined)
+    call = { kind: 'record', merge: withRecordTrailer(call.merge, reader) };
   return { leftMs, regionId, rangeVersion, term, requestId, call, restoreRun };
 }
 

@@ -8,6 +8,7 @@ import { BACKUP_RESULTS } from './backup.js';
 import type { Failure, Result, RpcResponse } from './calls.js';
 import { CHANGES_RESULTS } from './changes-codec.js';
 import { type ExecuteResult, writeExecuteResult } from './execute.js';
+import { withRecordTrailer, writeRecordTrailer } from './cluster-record.js';
 import type { FieldReader } from './field-reader.js';
 import { FOLLOW_RESULTS, withRunsTrailer, writeRunsTrailer } from './follow-codec.js';
 import { BULK_RESULTS } from './ingest-codec.js';
@@ -93,6 +94,10 @@ function writeResult(writer: FrameWriter, result: Result, protocol: number): voi
       RESULTS.write(writer, result);
       writeSnapshots(writer, result.snapshots, protocol);
       return;
+    case 'record':
+      RESULTS.write(writer, result);
+      writeRecordTrailer(writer, result.record, protocol);
+      return;
     default:
       RESULTS.write(writer, result);
   }
@@ -148,5 +153,7 @@ function readResult(reader: FieldReader, tag: number): Result {
   else if (result.kind === 'survey' || result.kind === 'history')
     return withRunsTrailer(result, reader);
   else if (result.kind === 'stores') return withSnapshots(result, reader);
+  else if (result.kind === 'record')
+    return { ...result, record: withRecordTrailer(result.record, reader) };
   return result ?? { kind: 'write', unmet: -1 };
 }

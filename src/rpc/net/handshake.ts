@@ -17,7 +17,13 @@ import {
 } from '../../base/bytes/schema.js';
 import type { Random, SharedSecret } from '../../base/env.js';
 import { NokvError, type NokvErrorCode } from '../../base/errors.js';
-import { CLUSTER_RECORD, type ClusterRecord, LEGACY_RECORD } from '../messages/cluster-record.js';
+import {
+  CLUSTER_RECORD,
+  type ClusterRecord,
+  LEGACY_RECORD,
+  withRecordTrailer,
+  writeRecordTrailer,
+} from '../messages/cluster-record.js';
 import type { FieldReader } from '../messages/field-reader.js';
 import {
   FRAME_HEADER_BYTES,
@@ -153,6 +159,7 @@ export function welcomeFrame(welcome: Welcome, random: Random): Uint8Array {
     WELCOME.write(writer, welcome);
     writer.raw(nonceOf(random));
     if (welcome.version >= VERSION_OF_CLUSTER_RECORD) CLUSTER_RECORD.write(writer, welcome.record);
+    writeRecordTrailer(writer, welcome.record, welcome.version);
   });
 }
 
@@ -160,7 +167,9 @@ export function readWelcome(fields: FieldReader): Welcome {
   const welcome = WELCOME.read(fields);
   fields.raw(NONCE_BYTES);
   const record =
-    welcome.version >= VERSION_OF_CLUSTER_RECORD ? CLUSTER_RECORD.read(fields) : LEGACY_RECORD;
+    welcome.version >= VERSION_OF_CLUSTER_RECORD
+      ? withRecordTrailer(CLUSTER_RECORD.read(fields), fields)
+      : LEGACY_RECORD;
   fields.finish();
   return { ...welcome, record };
 }

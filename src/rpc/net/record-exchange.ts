@@ -11,6 +11,8 @@ import {
   type ClusterRecord,
   type RecordHolder,
   type Remote,
+  withRecordTrailer,
+  writeRecordTrailer,
 } from '../messages/cluster-record.js';
 import type { FieldReader } from '../messages/field-reader.js';
 import {
@@ -59,6 +61,7 @@ export class RecordExchange {
       this.#sent = this.#holder.record;
       writer.begin(KIND_RECORD);
       CLUSTER_RECORD.write(writer, this.#sent);
+      writeRecordTrailer(writer, this.#sent, this.remote.protocol);
       writer.end();
     }
     const catalog = this.#dueCatalog;
@@ -96,7 +99,7 @@ export class RecordExchange {
     if (this.remote.protocol < VERSION_OF_CLUSTER_RECORD) {
       throw protocolViolation('a message of an unknown kind');
     }
-    const record = CLUSTER_RECORD.read(fields);
+    const record = withRecordTrailer(CLUSTER_RECORD.read(fields), fields);
     fields.finish();
     this.remote = { ...this.remote, record };
     this.check();

@@ -72,7 +72,8 @@ export async function clusterOverview(flags: ClusterFlags): Promise<Overview> {
     health: async () => {
       const survey = await surveyor.examine();
       const exposedFiles = await summaries.exposedFilesOf(surveyor.admin, survey);
-      return diagnoseCluster({ ...survey, exposedFiles }, flags);
+      const plainFolders = await summaries.plainFoldersOf(surveyor.admin, survey);
+      return diagnoseCluster({ ...survey, exposedFiles, plainFolders }, flags);
     },
   };
 }

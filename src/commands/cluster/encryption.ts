@@ -1,0 +1,47 @@
+import { string } from '@oclif/core/args';
+import { clusterFlags } from '../../cli/flags/common-flags.js';
+import { InspectingCommand } from '../../cli/command/inspecting-command.js';
+import { type EncryptionRule, encryptionRuleOf } from '../../rpc/messages/encryption-rule.js';
+
+const TEXTS: Readonly<Record<EncryptionRule, string>> = {
+  unset: 'the cluster remembers no store with a key',
+  backups: 'backups need a key; new stores will need one once every store has had one',
+  all: 'backups and new stores need a key',
+  lifted: 'the rule is lifted: backups and new stores need no key',
+};
+
+export default class ClusterEncryption extends InspectingCommand<typeof ClusterEncryption> {
+  static override summary = 'Show, lift or enforce the rule that keeps a cluster encrypted.';
+  static override description =
+    'Once a store has had a key, a backup needs a key or "none". Once every store has had one, so does a new store. "lift" ends both ' +
+    'checks, and "enforce" starts them again from the keys that the stores have now. The rule needs cluster version 4. See ' +
+    'docs/operations/encryption.md.';
+  static override examples = [
+    '<%= config.bin %> cluster encryption --cluster 127.0.0.1:20170',
+    '<%= config.bin %> cluster encryption lift --cluster 127.0.0.1:20170',
+  ];
+  static override args = {
+    action: string({
+      description: 'the change; omit it to show the rule',
+      options: ['lift', 'enforce'],
+    }),
+  };
+  static override flags = clusterFlags;
+
+  override async run(): Promise<{ rule: EncryptionRule }> {
+    const { ClusterAdmin } = await import('../../client/admin/cluster-admin.js');
+    const { CLUSTER_VERSION_OF_PROTOCOL_8 } = await import('../../rpc/messages/cluster-record.js');
+    const admin = ClusterAdmin.fromFlags(this.flags);
+    const { action } = this.args;
+    const { record } = await (action === undefined
+      ? admin.settings()
+      : admin.setEncryptionRule(action === 'lift' ? 'lifted' : 'unset'));
+    const rule = encryptionRuleOf(record);
+    await this.text(TEXTS[rule]);
+    if (record.version < CLUSTER_VERSION_OF_PROTOCOL_8)
+      this.note(
+        `the rule needs cluster version ${CLUSTER_VERSION_OF_PROTOCOL_8}; run "nokv cluster upgrade"`,
+      );
+    return { rule };
+  }
+}

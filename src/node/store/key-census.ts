@@ -1,0 +1,108 @@
+/**
+ * Advances the encryption rule from `backups` to `all` once every store has had a key (rpc/messages/encryption-rule.ts). It runs on each
+ * encrypted store, and sends requests only while the rule is `backups`.
+ *
+ * The proof needs no PD: the reported regions cover all keys, and each of their stores, and each other store that answers, has reported a
+ * key. A store that is down counts only if it has reported one earlier.
+ */
+import type { Env, Timer } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
+import { gapsBetween } from '../../base/key-range.js';
+import { backoffMs } from '../../base/time/backoff.js';
+import type { AdminSession } from '../../client/admin/admin-session.js';
+import { answeredNodes, observedRegions } from '../../client/admin/cluster-status.js';
+import type { ClusterState } from '../../raftstore/cluster/cluster-state.js';
+import { encryptionRuleOf, withEncryptionRule } from '../../rpc/messages/encryption-rule.js';
+import { isPdStore } from '../../rpc/pd-region.js';
+
+const PAUSE_MS_MIN = 50;
+const PAUSE_MS_MAX = 10_000;
+const WITHOUT_REGIONS = { kind: 'status', near: { keys: [], count: 0 } } as const;
+
+export class KeyCensus {
+  readonly #env: Env;
+  readonly #cluster: ClusterState;
+  readonly #openSession: () => AdminSession;
+  /** The ids of the stores whose last answer has reported a key. */
+  readonly #withKey = new Set<number>();
+  /** The address of a plain store. While it stays plain, the census asks no other store. */
+  #plainAddress: string | undefined;
+  #attempts = 0;
+  /** Set from the scheduling of an attempt until its end. */
+  #timer: Timer | undefined;
+  #session: AdminSession | undefined;
+  #isClosed = false;
+
+  constructor(env: Env, cluster: ClusterState, openSession: () => AdminSession) {
+    this.#env = env;
+    this.#cluster = cluster;
+    this.#openSession = openSession;
+    cluster.onChange = () => this.#schedule();
+    // A migration writes the record without a merge, so that record does not mention the key of this store yet.
+    cluster.learn(cluster.record);
+    this.#schedule();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    this.#session?.close();
+  }
+
+  #schedule(): void {
+    if (this.#isClosed || this.#timer !== undefined) return;
+    if (encryptionRuleOf(this.#cluster.record) === 'backups') {
+      const delayMs = backoffMs(this.#attempts++, PAUSE_MS_MIN, PAUSE_MS_MAX);
+      this.#timer = this.#env.clock.setTimer(delayMs, () => void this.#attempt());
+    } else {
+      this.#attempts = 0;
+      this.#withKey.clear();
+    }
+  }
+
+  async #attempt(): Promise<void> {
+    const session = (this.#session = this.#openSession());
+    // The result has the revision from before the requests, so a later change by an administrator wins.
+    const { record } = this.#cluster;
+    try {
+      if (encryptionRuleOf(record) === 'backups' && (await this.#haveAllKeys(session)))
+        await this.#cluster.merge(withEncryptionRule(record, 'all'));
+    } catch (error) {
+      if (!(error instanceof NokvError)) throw error;
+      this.#env.log.write('debug', 'cannot check the keys of the stores', {
+        message: error.message,
+      });
+    } finally {
+      session.close();
+    }
+    this.#timer = undefined;
+    this.#schedule();
+  }
+
+  async #haveAllKeys(session: AdminSession): Promise<boolean> {
+    const suspect = this.#plainAddress;
+    this.#plainAddress = undefined;
+    if (suspect !== undefined) {
+      const { status } = await session.call('status', suspect, WITHOUT_REGIONS);
+      if (status.isEncrypted !== true) this.#plainAddress = suspect;
+      if (this.#plainAddress !== undefined) return false;
+    }
+    const { nodes } = await session.clusterStatus();
+    for (const { address, status } of answeredNodes(nodes)) {
+      if (isPdStore(status.storeId)) continue;
+      if (status.isEncrypted === true) this.#withKey.add(status.storeId);
+      else {
+        this.#withKey.delete(status.storeId);
+        this.#plainAddress = address;
+      }
+    }
+    const regions = observedRegions(nodes)
+      .map(({ best }) => best.status)
+      .filter(({ members }) => members.length > 0);
+    return (
+      this.#plainAddress === undefined &&
+      gapsBetween(regions).length === 0 &&
+      regions.every(({ members }) => members.every(({ storeId }) => this.#withKey.has(storeId)))
+    );
+  }
+}
