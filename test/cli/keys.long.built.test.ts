@@ -181,7 +181,7 @@ describe('a key', () => {
     outputOf(run(`migrate init --workdir moved ${key}`));
     await Promise.all([
       serve(`--workdir moved --addr ${first} ${key}`),
-      serve(`--workdir moved-2 --store 2 --addr ${plain} --join`),
+      serve(`--workdir moved-2 --store 2 --addr ${plain} --join --encryption-key-file none`),
       serve(`--workdir moved-3 --store 3 --addr ${sealed} --join ${key}`),
     ]);
     const expand = (store: string) => run(`migrate expand --cluster ${first} --store ${store}`);
