@@ -32,6 +32,14 @@ for (const version of VERSIONS) {
   );
 }
 
+it.runIf(hasReleaseToRun('0.9.0') && IS_FULL)(
+  'an encrypted cluster of release 0.9.0 is upgraded, and then refuses a store without a key',
+  DRIVER_TIMEOUT,
+  async () => {
+    expect(await runDriver('upgrade --from 0.9.0', '--encrypted')).toContain('upgrade: passed');
+  },
+);
+
 it.runIf(hasReleaseToRun('0.6.0'))(
   'release 0.6.0 treats a defined collection as documented',
   DRIVER_TIMEOUT,

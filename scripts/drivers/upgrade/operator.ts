@@ -7,6 +7,7 @@ import type { Testbed } from '../chaos/testbed.js';
 interface Info {
   readonly version?: number;
   readonly identity?: string | null;
+  readonly rule?: string;
 }
 
 const clusterCommand = ({ cluster }: Testbed, ...words: string[]): Promise<Output<Info>> =>

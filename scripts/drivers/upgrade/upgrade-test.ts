@@ -1,5 +1,6 @@
 /** The cross-version test: a cluster of the old release is upgraded to this build, first all at once and then node by node under load. */
-import { cpSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs';
+import { cpSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { CLUSTER_VERSION_MAX } from '../../../src/rpc/messages/cluster-record.js';
 import { type Db, Load } from '../chaos/load.js';
 import { type MayPipeline, RedisConnection } from '../chaos/redis.js';
@@ -17,6 +18,7 @@ import { defaultIsolation } from './isolation.js';
 import { checkEmbedded, ClusterTarget } from './old-backups.js';
 import { DATA_CUT, OldData } from './old-data.js';
 import { IndexedRows } from './indexed-rows.js';
+import { checkKeylessStoreIsRefused } from './keyless-store.js';
 import { checkRaisingIsRefused, operate } from './operator.js';
 import { RedisData } from './redis-data.js';
 import { checkMixedMembers, checkSharedWorkdir } from './shared-workdir.js';
@@ -32,6 +34,8 @@ interface Settings {
   readonly regions: number;
   /** Ends the rolling upgrade while the cluster is mixed. */
   readonly isShort: boolean;
+  /** Gives all nodes a key, and leaves out the steps before the rolling upgrade. */
+  readonly isEncrypted: boolean;
   /** A built checkout of the old release. */
   readonly oldBuild: string;
   readonly oldRelease: ListedRelease;
@@ -45,7 +49,13 @@ export function test(run: Run, settings: Settings): Promise<void> {
     ...Array.from({ length }, (_, i) => `idle/${String(i).padStart(4, '0')}`),
   ];
   const options = { ...CLUSTER, splitKeys, gateways: 2, build: settings.oldBuild };
-  return Testbed.use(run, options, (bed) => new UpgradeTest(bed, settings).run());
+  if (!settings.isEncrypted)
+    return Testbed.use(run, options, (bed) => new UpgradeTest(bed, settings).run());
+  const keyFile = join(run.home, 'data.key');
+  writeFileSync(keyFile, `${'a1'.repeat(32)}\n`);
+  return Testbed.use(run, { ...options, keyFile }, (bed) =>
+    new UpgradeTest(bed, settings).runEncrypted(),
+  );
 }
 
 class UpgradeTest {
@@ -140,6 +150,17 @@ class UpgradeTest {
         this.#follow(target, 'new'),
       );
     await cluster.stop();
+  }
+
+  async runEncrypted(): Promise<void> {
+    await this.#step('the old release writes rows, TTL rows, Redis data and locks', () =>
+      this.#writeOldData(),
+    );
+    await this.#upgradeUnderLoad();
+    await this.#step('a store without a key is refused', () =>
+      checkKeylessStoreIsRefused(this.#bed),
+    );
+    await this.#bed.cluster.stop();
   }
 
   async #upgradeUnderLoad(): Promise<void> {
