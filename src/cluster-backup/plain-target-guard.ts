@@ -8,7 +8,7 @@ import { NokvError, TimeoutError } from '../base/errors.js';
 import type { ObjectStore } from '../base/object-store.js';
 import type { Nodes } from '../client/routing/nodes.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_8 } from '../rpc/messages/cluster-record.js';
-import { encryptionRuleOf } from '../rpc/messages/encryption-rule.js';
+import { encryptionRuleOf } from '../rpc/messages/key-rule.js';
 import { isPdStore } from '../rpc/pd-region.js';
 
 const STATUS_TIMEOUT_MS = 5_000;

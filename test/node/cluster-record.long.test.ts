@@ -259,7 +259,7 @@ it('add-peer takes an empty store, and refuses one of another cluster', async ()
   const stores = [{ storeId: 2, address: ours.address(2) }];
   await world.settled(ours.startStore(2, { clusterId: '', isJoining: true, stores }));
   expect((await add(ours.address(2))).voters).toEqual([1, 2]);
-  expect((await ours.agreed()).version).toBe(3);
+  expect((await ours.agreed()).version).toBe(4);
 });
 
 describe('a client', () => {

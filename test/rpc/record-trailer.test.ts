@@ -7,7 +7,7 @@ import {
   mergeRecords,
   newClusterRecord,
 } from '../../src/rpc/messages/cluster-record.js';
-import { encryptionRuleOf, withEncryptionRule } from '../../src/rpc/messages/encryption-rule.js';
+import { encryptionRuleOf, withEncryptionRule } from '../../src/rpc/messages/key-rule.js';
 import { FieldReader } from '../../src/rpc/messages/field-reader.js';
 import { readRequest, writeRequest } from '../../src/rpc/messages/request-codec.js';
 import { readResponse, writeResponse } from '../../src/rpc/messages/response-codec.js';

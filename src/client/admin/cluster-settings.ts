@@ -13,7 +13,7 @@ import {
   LEGACY_RECORD,
   mergeRecords,
 } from '../../rpc/messages/cluster-record.js';
-import { withEncryptionRule } from '../../rpc/messages/encryption-rule.js';
+import { withEncryptionRule } from '../../rpc/messages/key-rule.js';
 import { HISTORY_MS_MAX, HISTORY_MS_MIN } from '../../rpc/messages/history-window.js';
 import type { RestoreState } from '../../rpc/messages/restore-state.js';
 import type { NodeStatus, StoreAddress } from '../../rpc/messages/status.js';

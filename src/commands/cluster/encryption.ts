@@ -1,7 +1,7 @@
 import { string } from '@oclif/core/args';
 import { clusterFlags } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
-import { type EncryptionRule, encryptionRuleOf } from '../../rpc/messages/encryption-rule.js';
+import { type EncryptionRule, encryptionRuleOf } from '../../rpc/messages/key-rule.js';
 
 const TEXTS: Readonly<Record<EncryptionRule, string>> = {
   unset: 'the cluster remembers no store with a key',

@@ -30,7 +30,7 @@ import { EXPIRED, found, refused, refusedFor, type Reply } from '../../raftstore
 import type { AccessCall } from '../../rpc/messages/access.js';
 import { labelOf, type Request, type Result, type RpcResponse } from '../../rpc/messages/calls.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4, type Remote } from '../../rpc/messages/cluster-record.js';
-import { encryptionRuleOf } from '../../rpc/messages/encryption-rule.js';
+import { encryptionRuleOf } from '../../rpc/messages/key-rule.js';
 import type { RpcServerOptions } from '../../rpc/net/server.js';
 import type { AccessControl, StoreService } from '../../rpc/services.js';
 import { isAdminAction, type Need, needOf } from './call-rules.js';

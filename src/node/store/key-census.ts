@@ -1,5 +1,5 @@
 /**
- * Advances the encryption rule from `backups` to `all` once every store has had a key (rpc/messages/encryption-rule.ts). It runs on each
+ * Advances the encryption rule from `backups` to `all` once every store has had a key (rpc/messages/key-rule.ts). It runs on each
  * encrypted store, and sends requests only while the rule is `backups`.
  *
  * The proof needs no PD: the reported regions cover all keys, and each of their stores, and each other store that answers, has reported a
@@ -12,7 +12,7 @@ import { backoffMs } from '../../base/time/backoff.js';
 import type { AdminSession } from '../../client/admin/admin-session.js';
 import { answeredNodes, observedRegions } from '../../client/admin/cluster-status.js';
 import type { ClusterState } from '../../raftstore/cluster/cluster-state.js';
-import { encryptionRuleOf, withEncryptionRule } from '../../rpc/messages/encryption-rule.js';
+import { encryptionRuleOf, withEncryptionRule } from '../../rpc/messages/key-rule.js';
 import { isPdStore } from '../../rpc/pd-region.js';
 
 const PAUSE_MS_MIN = 50;

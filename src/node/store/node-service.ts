@@ -23,7 +23,7 @@ import {
   type RecordHolder,
   type Remote,
 } from '../../rpc/messages/cluster-record.js';
-import { encryptionRuleOf } from '../../rpc/messages/encryption-rule.js';
+import { encryptionRuleOf } from '../../rpc/messages/key-rule.js';
 import type { IdentityMessage, PeerMessage } from '../../rpc/messages/peer.js';
 import type { LocalViews } from '../../rpc/node-views.js';
 import type { StoreService, Transport } from '../../rpc/services.js';

@@ -19,7 +19,7 @@ import {
   LEGACY_RECORD,
   mergeRecords,
 } from '../../rpc/messages/cluster-record.js';
-import { encryptionRuleOf, withEncryptionRule } from '../../rpc/messages/encryption-rule.js';
+import { encryptionRuleOf, withEncryptionRule } from '../../rpc/messages/key-rule.js';
 import { laterRestore, NO_RESTORE, type RestoreState } from '../../rpc/messages/restore-state.js';
 import { isPdStore } from '../../rpc/pd-region.js';
 import { CatalogCopy } from './catalog-copy.js';

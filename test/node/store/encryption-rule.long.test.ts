@@ -1,6 +1,6 @@
 /** A cluster remembers that its stores have keys, and then refuses a new store without one. */
 import { describe, expect, it } from 'vitest';
-import { encryptionRuleOf } from '../../../src/rpc/messages/encryption-rule.js';
+import { encryptionRuleOf } from '../../../src/rpc/messages/key-rule.js';
 import { type ClusterOptions, SimulatedCluster } from '../../simulated-cluster.js';
 
 const rulesOf = ({ nodes }: SimulatedCluster): string[] => [
