@@ -45,7 +45,7 @@ export function nodesOf(survey: ClusterSurvey): (StoreAddress & { readonly isUp:
   ];
 }
 
-/** Completes a survey with what only the nodes' summaries have: their exposed files, and the state of the backups. */
+/** Completes a survey with what only the nodes' summaries have: their exposed files, their plain folders, and the state of the backups. */
 export async function withSummaries(
   admin: ClusterAdmin,
   survey: ClusterSurvey,
@@ -59,8 +59,14 @@ export async function withSummaries(
   const exposedFiles = answers.flatMap(({ storeId, view }) =>
     (view?.exposedFiles ?? []).map((path) => `${nodeNameOf(storeId)}: ${path}`),
   );
+  const encrypted = new Set(survey.stores.filter((one) => one.isEncrypted).map(({ id }) => id));
+  const plainFolders = answers
+    .filter(({ storeId }) => encrypted.has(storeId))
+    .flatMap(({ storeId, view }) =>
+      (view?.plainFolders ?? []).map((path) => `${nodeNameOf(storeId)}: ${path}`),
+    );
   const summaries = answers.flatMap(({ view }) => view ?? []);
-  return { ...survey, exposedFiles, backups: backupsIn(summaries, clock.nowMs()) };
+  return { ...survey, exposedFiles, plainFolders, backups: backupsIn(summaries, clock.nowMs()) };
 }
 
 /** A node may have missed the last backup or the last reports of a follower, so the newest answer counts. */

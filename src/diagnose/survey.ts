@@ -132,6 +132,10 @@ export interface ClusterSurvey {
   readonly exposedFiles?: readonly string[] | undefined;
   /** Absent if the survey did not ask. */
   readonly backups?: BackupSurvey | undefined;
+  /** The names of the PD members that have answered without a key. Absent if the survey did not ask. */
+  readonly plainMembers?: readonly string[] | undefined;
+  /** The folders in which encrypted stores have set plain files aside. Absent if the survey did not ask. */
+  readonly plainFolders?: readonly string[] | undefined;
   /** Descriptions of what the survey could not check. */
   readonly unchecked: readonly string[];
   /** Returns the output of `nokv regions explain`. Each call examines all regions. */

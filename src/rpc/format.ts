@@ -45,6 +45,8 @@ export const VERSION_OF_SNAPSHOT_STATUS = 8;
 export const VERSION_OF_COMPACTION = 8;
 /** From this version on, a store's report ends with its load, and a backup follower's survey with the lag of its log. */
 export const VERSION_OF_LOAD = 8;
+/** From this version on, a message with a cluster record ends with the record's encryption rule. */
+export const VERSION_OF_ENCRYPTION_RULE = 8;
 export const NONCE_BYTES = 16;
 export const PROOF_BYTES = 32;
 
