@@ -54,8 +54,8 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
     );
     const mayColor = !this.flags['no-color'] && !process.env['NO_COLOR'];
     const backups = this.jsonEnabled() ? [] : backupLines(diagnosis, mayColor && this.isTerminal);
-    // Scripts read the piped output, which therefore stays as it was released.
-    if (!this.isTerminal) for (const line of backups) this.note(line);
+    // Scripts read the piped output, and cron mails whatever is on standard error. Both therefore stay as they were released.
+    if (!this.isTerminal && process.stderr.isTTY) for (const line of backups) this.note(line);
     const shown = this.isTerminal ? backups : [];
     const lines = this.jsonEnabled() ? [] : diagnosisLines(diagnosis, mayColor, shown);
     for (const line of lines) await this.output.exactLine(line);

@@ -16,6 +16,8 @@ import { type Diagnosis, errorOf } from '../../src/diagnose/checks/diagnosis.js'
 import { diagnoseWorkdir } from '../../src/diagnose/checks/workdir-checks.js';
 import type * as Library from '../../src/index.js';
 import { surveyWorkdir } from '../../src/diagnose/inspect/survey-workdir.js';
+import Doctor from '../../src/commands/doctor.js';
+import { runInProcess } from './in-process.js';
 import { shellHome } from './in-shell.js';
 import { ROOT, runNode } from './spawn.js';
 
@@ -71,10 +73,10 @@ describe('nokv doctor --workdir', () => {
       log_lag_ms: null,
       notice: expect.stringContaining('recorded'),
     };
-    const before = await run(`nokv doctor -w ${shellWord(path)}`);
-    expect(before).toMatchObject({
+    const onTerminal = () => runInProcess(Doctor, ['-w', path], true);
+    expect(await onTerminal()).toMatchObject({
       status: 0,
-      stderr: expect.stringContaining('No full backup is'),
+      stdout: expect.stringContaining('No full backup is'),
     });
     await run(`nokv backup create -w ${shellWord(path)} --to target`);
     expect(await backupsOf(path)).toMatchObject({ log_lag_ms: null, notice: null });
@@ -82,7 +84,10 @@ describe('nokv doctor --workdir', () => {
     await (await db.followBackup(join(home, 'target'))).checkpoint();
     await db.close();
     const after = await run(`nokv doctor -w ${shellWord(path)}`);
-    expect(after.stderr).toMatch(/last full backup .* ago\n.*change log .* behind\n/);
+    expect((await onTerminal()).stdout).toMatch(
+      /last full backup .* ago\n.*change log .* behind\n/,
+    );
+    expect(after.stderr).toBe('');
     expect(after.stdout).toMatch(/checked\n\nhealthy\n$/);
     expect(await backupsOf(workdir(path))).toMatchObject(none);
     await run('nokv backup restore --from target --to restored');
