@@ -3,7 +3,6 @@ import { NokvError } from '../../base/errors.js';
 import { BaseCommand } from '../../cli/command/base-command.js';
 import { backupTargetFlags, targetOptionsOf } from '../../cli/flags/backup-target-flags.js';
 import { readKeyFile } from '../../config/key-file.js';
-import { createNodeEnv } from '../../env/node-env.js';
 
 interface Report {
   place?: string;
@@ -52,9 +51,9 @@ export default class KeyShow extends BaseCommand<typeof KeyShow> {
   }
 
   async #showPlace(place: string): Promise<Report> {
-    const { neededKeysOf } = await import('../../backup/sealed/needed-keys.js');
+    const { neededKeys } = await import('../../backup/backups.js');
     const options = { ...targetOptionsOf(this.flags), signal: this.signal };
-    const { kind, keyIds } = await neededKeysOf(createNodeEnv(), place, options);
+    const { kind, keyIds } = await neededKeys(place, options);
     const state = keyIds.length === 0 ? 'is not encrypted' : `needs key ${keyIds.join(' or ')}`;
     this.log(`the ${kind === 'target' ? 'backup target' : kind} ${place} ${state}`);
     if (keyIds.length > 1) this.caution('its two key files differ; repeat "nokv key change"');

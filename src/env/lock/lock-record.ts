@@ -15,7 +15,7 @@ import { jsonLine, parseObject } from '../../base/files/json-file.js';
 import { hideSecrets } from '../../base/text/secrets.js';
 import { hasOnePidSpacePerBoot } from '../platform/boot-id.js';
 import { errnoOf } from '../system-error.js';
-import { holderName } from './holder-name.js';
+import { holderName } from '../platform/holder-name.js';
 
 export interface LockRecord {
   readonly pid: number;

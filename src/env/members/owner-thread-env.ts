@@ -10,7 +10,7 @@ import { createNodeHost } from '../node-host.js';
 import { NodeMemory } from '../node-memory.js';
 import { NodeRandom } from '../node-random.js';
 import { nodeThreadMemory } from '../node-thread-memory.js';
-import { inheritHolderName } from '../lock/holder-name.js';
+import { inheritHolderName } from '../platform/holder-name.js';
 import { inheritPackagePlaces } from '../optional-package.js';
 import { usePlatformQuoting } from '../platform/shells.js';
 import { forwardingLog } from '../workers/job-channel.js';

@@ -8,7 +8,7 @@ import {
   type OwnerStart,
   type OwnerThread,
 } from '../../base/member-site.js';
-import { holderName } from '../lock/holder-name.js';
+import { holderName } from '../platform/holder-name.js';
 import { packagePlaces } from '../optional-package.js';
 import type { JobLogLine } from '../workers/job-channel.js';
 import { startThread } from '../workers/start-thread.js';

@@ -14,7 +14,7 @@ import { forwardingLog, serveJobs } from './job-channel.js';
 import type { JobWorkerData } from './job-channel.js';
 import { NodeClock } from '../node-clock.js';
 import { NodeFs } from '../node-fs.js';
-import { inheritHolderName } from '../lock/holder-name.js';
+import { inheritHolderName } from '../platform/holder-name.js';
 import { inheritPackagePlaces } from '../optional-package.js';
 import { avoidThreadPool } from '../pooled-calls.js';
 import { serveCalls } from './serve-calls.js';
