@@ -176,7 +176,7 @@ const isolationRules = [
     'cli/',
     [
       'base/',
-      'env/(platform/(processes|shells)|stop-file|node-keys)\\.ts$',
+      'env/(platform/(holder-name|processes|shells)|stop-file|node-keys)\\.ts$',
       // A command loads this file only if it was given a key.
       'config/key-file\\.ts$',
       // A command loads this file only after it has met corruption.
