@@ -69,11 +69,11 @@ class Host {
     return this.run(day, work, workdir);
   }
 
-  /** Replaces the workdir with a restore of the latest state, so that the next follower begins a new log. */
+  /** Replaces the workdir with a restore of the first backup, so that the next follower begins a new log. */
   async replaceWorkdir(day: number): Promise<void> {
     for (const path of this.fs.paths()) if (path.startsWith('/db/')) this.fs.remove(path);
     this.fs.removeDirectory('/db/changes');
-    await restoreWith(this.on(day), BACKUPS, '/db', { at: 'latest', ...this.#keys }, TINY);
+    await restoreWith(this.on(day), BACKUPS, '/db', { id: 1, ...this.#keys }, TINY);
   }
 
   prune(day: number, days: number | undefined, keep = 1, options: PruneOptions = {}) {
@@ -164,18 +164,21 @@ describe('a prune by age', () => {
     expect((await host.restored(timeMs)).day).toBe('logged 20');
   });
 
-  it.each(TARGET_KINDS)('says in a dry run what it then does in a target that is %s', async (_, keys) => {
-    const host = new Host(keys);
-    for (const day of [0, 10, 20, 30]) await host.follow(day, { backsUp: true });
-    await (await host.store()).put('1-1-00000000.pin', new Uint8Array(0));
-    const before = host.files();
-    const lock = await (await host.store()).lock('');
-    const planned = await host.prune(30, 5, 1, { dryRun: true });
-    await lock.release();
-    expect(host.files()).toEqual(before);
-    expect(planned).toMatchObject({ removed: [1, 2, 3], removedChunks: expect.any(Number) });
-    expect(await host.prune(30, 5)).toEqual(planned);
-  });
+  it.each(TARGET_KINDS)(
+    'says in a dry run what it then does in a target that is %s',
+    async (_, keys) => {
+      const host = new Host(keys);
+      for (const day of [0, 10, 20, 30]) await host.follow(day, { backsUp: true });
+      await (await host.store()).put('1-1-00000000.pin', new Uint8Array(0));
+      const before = host.files();
+      const lock = await (await host.store()).lock('');
+      const planned = await host.prune(30, 5, 1, { dryRun: true });
+      await lock.release();
+      expect(host.files()).toEqual(before);
+      expect(planned).toMatchObject({ removed: [1, 2, 3], removedChunks: expect.any(Number) });
+      expect(await host.prune(30, 5)).toEqual(planned);
+    },
+  );
 
   it.each([{ keepWithinMs: 0 }, { keepWithinMs: NaN }, { keepWithinMs: '30d' }, { dryRun: 'no' }])(
     'refuses %o',

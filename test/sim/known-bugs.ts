@@ -484,6 +484,15 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     ],
   },
   {
+    name: 'embedded backup: a prune by age removes the base from which its period begins',
+    scenario: 'embedded-backup',
+    breaks: ['restored-whole'],
+    edits: [
+      edit('backup/retention-period.ts', 'id === first || ', ''),
+      edit('backup/prune-backups.ts', ', ...bases, ...firstBases]', ']'),
+    ],
+  },
+  {
     name: 'embedded backup: a crash during recovery loses an empty segment, and the history with it',
     scenario: 'embedded-backup',
     breaks: ['history-kept'],

@@ -22,7 +22,7 @@ export const CLOCK_SLACK_MS = 1100;
 const CATCH_UP_MS_MAX = 780_000;
 const RETRY_MS = 300;
 const BACKUP_EVERY_MS = 3000;
-const PRUNE_EVERY_MS = 4000;
+const PRUNE_EVERY_MS = 2000;
 
 /** The process meets its own lock of the target, a backup loses its snapshot, or a restore cannot reach every node. */
 const PASSING = ['NOKV_LOCKED', 'NOKV_HISTORY_GONE', 'NOKV_REFUSED'] as const;
