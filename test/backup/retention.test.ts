@@ -69,11 +69,11 @@ class Host {
     return this.run(day, work, workdir);
   }
 
-  /** Replaces the workdir with a restore of the latest state, so that the next follower begins a new log. */
+  /** Replaces the workdir with a restore of the first backup, so that the next follower begins a new log. */
   async replaceWorkdir(day: number): Promise<void> {
     for (const path of this.fs.paths()) if (path.startsWith('/db/')) this.fs.remove(path);
     this.fs.removeDirectory('/db/changes');
-    await restoreWith(this.on(day), BACKUPS, '/db', { at: 'latest', ...this.#keys }, TINY);
+    await restoreWith(this.on(day), BACKUPS, '/db', { id: 1, ...this.#keys }, TINY);
   }
 
   prune(day: number, days: number | undefined, keep = 1, options: PruneOptions = {}) {
