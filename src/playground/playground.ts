@@ -41,9 +41,16 @@ import {
 import { LogTail } from './log-tail.js';
 import { healthProblem } from '../diagnose/readiness.js';
 import { type NodePlace, NodeProcess } from './node-process.js';
-import { mustBeHome, removeCluster, removeEmptyHome, wasStarted } from './remove-home.js';
+import {
+  mustBeHome,
+  nodesToDelete,
+  removeCluster,
+  removeEmptyHome,
+  wasStarted,
+} from './remove-home.js';
 import { stopNodes } from './stop-nodes.js';
 import { writeText } from './text-file.js';
+import { mustBeUnheld } from './workdir-holders.js';
 import type { Statuses } from '../client/admin/cluster-status.js';
 import { type ResolvedStore, resolveStore, type Topology } from '../config/topology.js';
 import {
@@ -428,15 +435,22 @@ export class Playground {
 
   /**
    * Stops all nodes, and deletes the cluster with all data. Returns the names of the other files in the home folder, which stay.
-   * @throws (rejects) the errors of `mustBeHome` and `stopNodes`
+   * @throws (rejects) the errors of `mustBeHome`, `mustBeUnheld` and `stopNodes`
    */
   async down(graceMs: number): Promise<readonly string[]> {
     if (!this.isFromFile) mustBeHome(fs, this.home, this.#known);
     await withHomeLock(this.home, async () => {
+      // The first check lets a refusal leave the cluster running. The second one is the proof for the deletion.
+      await mustBeUnheld(this.home, nodesToDelete(fs, this.home, this.#idleNodes()));
       await this.#stopNodes(this.#known, graceMs);
+      await mustBeUnheld(this.home, nodesToDelete(fs, this.home, this.#known));
       removeCluster(fs, this.home, this.#known);
     });
     return removeEmptyHome(fs, this.home);
+  }
+
+  #idleNodes(): readonly PlaygroundNode[] {
+    return this.nodes().filter(({ state }) => state !== 'running');
   }
 
   #named(name: string | undefined): readonly PlaygroundNode[] {

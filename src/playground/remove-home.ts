@@ -62,6 +62,18 @@ export function keptWorkdirs(fs: Fs, home: string, nodes: readonly HomeNode[]): 
     .filter((workdir) => !isInside(home, workdir) || created?.includes(workdir) === false);
 }
 
+/** Returns the nodes whose workdirs `removeCluster` deletes, by themselves or with the folder of the node. */
+export function nodesToDelete(
+  fs: Fs,
+  home: string,
+  nodes: readonly HomeNode[],
+): readonly HomeNode[] {
+  const kept = keptWorkdirs(fs, home, nodes);
+  const isDeleted = ({ name, workdir }: HomeNode): boolean =>
+    !kept.includes(workdir) || isInside(fs.join(home, name), pathSeenFrom(home, workdir));
+  return nodes.filter((node) => wasStarted(fs, home, node) && isDeleted(node));
+}
+
 /**
  * Deletes the files of the playground, except `keptWorkdirs`. The caller holds the lock of the folder, and has stopped the
  * nodes.

@@ -3,6 +3,7 @@ import { existsSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'no
 import { dirname, join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { newTopology, TOPOLOGY_NAME, writeTopology } from '../../src/config/topology-file.js';
+import { createNodeEnv } from '../../src/env/node-env.js';
 import { Playground } from '../../src/playground/playground.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 
@@ -59,4 +60,18 @@ it('deletes a cluster of its own that has not started a node yet', async () => {
   const home = homeWith('./node-{id}/data', []);
   await Playground.open(home).down(0);
   expect(existsSync(home)).toBe(false);
+});
+
+it('deletes nothing while a process that it did not start holds a workdir, and names that process', async () => {
+  const files = ['node-1/log', 'node-1/data/CURRENT', 'node-2/log', 'node-2/data/CURRENT'];
+  const home = homeWith('./node-{id}/data', files);
+  const lock = createNodeEnv().fs.lockDirectory(join(home, 'node-2', 'data'));
+  onTestFinished(() => lock.release());
+  await expect(Playground.open(home).down(0)).rejects.toMatchObject({
+    code: 'NOKV_LOCKED',
+    message: expect.stringContaining(`node-2 is held by pid ${process.pid} `),
+  });
+  expect(files.filter((file) => existsSync(join(home, file)))).toEqual(files);
+  lock.release();
+  expect(await Playground.open(home).down(0)).toEqual([]);
 });
