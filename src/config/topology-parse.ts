@@ -203,7 +203,8 @@ function checkValue(value: unknown, at: string, kind: Kind): void {
   if (kind === 'list' || kind === 'object') return;
   if (kind === 'count') {
     if (Number.isSafeInteger(value) && (value as number) >= 0) return;
-    throw new InvalidField(at, 'it must be a non-negative integer');
+    const quotes = typeof value === 'string' ? ', without quotes' : '';
+    throw new InvalidField(at, `it must be a non-negative integer${quotes}`);
   }
   if (typeof value !== 'string') throw new InvalidField(at, 'it must be a string');
   if (kind === 'template' && !value.includes('{id}')) {

@@ -7,6 +7,7 @@ import { isStrayName } from '../base/files/stray-names.js';
 import { hasMode, MEMBER_MODES, MODE_TEMP_NAME, readMode } from '../engine/files/mode-file.js';
 import { settledPath } from '../engine/files/settled-path.js';
 import { createNodeEnv } from '../env/node-env.js';
+import { isInside } from '../env/node-processes.js';
 import { hostOf, isWildcard } from '../rpc/address.js';
 import { isLoopback } from '../rpc/net/server.js';
 import { isPdStore, pdMemberOf, pdStoreId } from '../rpc/pd-region.js';
@@ -155,15 +156,16 @@ function sharedPorts(nodes: readonly TopologyNode[]): readonly FieldProblem[] {
 
 function sharedWorkdirs(nodes: readonly TopologyNode[]): readonly FieldProblem[] {
   const { fs } = createNodeEnv();
-  const owners = new Map<string, string>();
-  return nodes.flatMap((node) => {
-    if (node.workdir === undefined) return [];
-    const place = `${machineOf(node)} ${settledPath(fs, node.workdir)}`;
-    const other = owners.get(place);
-    owners.set(place, other ?? node.at);
-    return other === undefined
+  const all = nodes.flatMap((node) =>
+    node.workdir === undefined
       ? []
-      : { at: node.at, reason: `its workdir is also that of ${other}` };
+      : { at: node.at, machine: machineOf(node), path: settledPath(fs, node.workdir) },
+  );
+  return all.flatMap(({ at, machine, path }, i) => {
+    const same = all.find((one, j) => j < i && one.machine === machine && one.path === path);
+    if (same !== undefined) return { at, reason: `its workdir is also that of ${same.at}` };
+    const inner = all.find((one) => one.machine === machine && isInside(path, one.path));
+    return inner === undefined ? [] : { at, reason: `its workdir holds that of ${inner.at}` };
   });
 }
 

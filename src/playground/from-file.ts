@@ -252,8 +252,7 @@ function mustHaveOwnFolders(
         { hint: OTHER_HOME },
       );
     }
-    const others = nodes.filter((node) => node.name !== name).map((node) => node.workdir);
-    const held = [...folders, ...others].find((path) => holds(workdir, path));
+    const held = folders.find((path) => holds(workdir, path));
     if (held === undefined) continue;
     throw new NokvError(
       'NOKV_INVALID',

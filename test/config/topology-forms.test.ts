@@ -25,6 +25,12 @@ function fileWith(content: string | object): string {
 }
 
 describe('the text of a topology', () => {
+  it('must not have a number in quotes', () => {
+    expect(() => parse({ stores: [{ store_id: '2', addr: 'a:1' }] })).toThrow(
+      'it must be a non-negative integer, without quotes',
+    );
+  });
+
   it('may have comments and trailing commas', () => {
     const text = `// stores\r\n{ /* one */ "cluster_id": "a//b", "stores": [${STORE},], }`;
     expect(parse(text)).toEqual({ cluster_id: 'a//b', stores: [JSON.parse(STORE)] });
@@ -171,6 +177,15 @@ describe('nokv config validate', () => {
     expect(await warningsOf({ stores: [one, two] })).toBe('');
   });
 
+  it('does not call a file fine on a terminal after a warning', async () => {
+    const shown = async (stores: object[]): Promise<string> =>
+      (await runInProcess(ConfigValidate, ['--config', fileWith({ stores })], true)).stdout;
+    expect(await shown([one, two])).toContain('is fine');
+    expect(await shown([one, { ...two, work_dir: one.work_dir }])).toMatch(
+      /json\s+has\s+1\s+warning/,
+    );
+  });
+
   it('has one note on the fields without effect', async () => {
     const stderr = await warningsOf(goForm([1, 2, 3], { tso: {} }));
     expect(stderr.match(/: [^:]* no effect/g)).toEqual([
@@ -192,6 +207,10 @@ describe('nokv config validate', () => {
     [
       { stores: [one, { ...two, listen_addr: 'localhost:1' }] },
       'stores[1].listen_addr: its port is also used by stores[0].addr',
+    ],
+    [
+      { stores: [one, { ...two, work_dir: 'no-such-a/two' }] },
+      'its workdir holds that of stores[1]',
     ],
     [{ stores: [{ ...one, listen_addr: '0.0.0.0:1' }] }, 'needs a secret or TLS'],
     [{ stores: [{ ...one, metrics_addr: '0.0.0.0:9' }] }, 'needs TLS or --let-everybody-in'],

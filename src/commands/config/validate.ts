@@ -20,8 +20,12 @@ export default class ConfigValidate extends InspectingCommand<typeof ConfigValid
     const { serveProblems } = await import('../../config/topology-warnings.js');
     const source = readTopologySource(this.flags.config);
     const { topology } = source;
-    const report: Report = (level, text) =>
-      level === 'warn' ? this.caution(text) : this.note(text);
+    let warnings = 0;
+    const report: Report = (level, text) => {
+      if (level !== 'warn') return this.note(text);
+      warnings++;
+      this.caution(text);
+    };
     source.report(report, serveProblems(topology, report));
     const [stores, regions] = [topology.stores.length, regionsOf(topology).length];
     const pd = pdMembersOf(topology.pd).length;
@@ -30,7 +34,12 @@ export default class ConfigValidate extends InspectingCommand<typeof ConfigValid
       formatCountOf(regions, 'region'),
       ...(pd === 0 ? [] : [formatCountOf(pd, 'process of the control plane', PD_MANY)]),
     ];
-    await this.text(`${this.flags.config} is fine: ${found.join(', ')}`);
+    // Scripts may look for "is fine", so piped output always has it.
+    const verdict =
+      this.isTerminal && warnings > 0
+        ? `has ${formatCountOf(warnings, 'warning')}; it describes`
+        : 'is fine:';
+    await this.text(`${this.flags.config} ${verdict} ${found.join(', ')}`);
     return { file: this.flags.config, stores, regions, pd };
   }
 }
