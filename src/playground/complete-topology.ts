@@ -79,6 +79,14 @@ export async function completeTopology(
   return { ...rest, pd, stores, regions };
 }
 
+/** Returns the topology with the addresses that `completeTopology` gives its nodes. */
+export function withLoopback(topology: Topology): Topology {
+  const { stores, pd } = topology;
+  const local = { ...topology, stores: stores.map(onLoopback) };
+  if (pd === undefined) return local;
+  return { ...local, pd: pd.members ? { members: pd.members.map(onLoopback) } : onLoopback(pd) };
+}
+
 function onLoopback<T extends object>(node: T): T {
   const changed = ADDRESS_FIELDS.flatMap((name) => {
     const address = (node as Record<string, string | undefined>)[name] ?? '';

@@ -5,6 +5,7 @@
 import { parseBytes } from '../base/text/byte-size.js';
 import { readableKey } from '../base/text/escaped-text.js';
 import { regionsOf, resolvePd, resolveStore, type Topology } from '../config/topology.js';
+import { withLoopback } from './complete-topology.js';
 
 type Settings = Readonly<Record<string, string>>;
 
@@ -41,6 +42,25 @@ export function settingsOf(topology: Topology): Settings {
     });
   }
   return settings;
+}
+
+/** Returns `before` with each address of the user's file that the completed file has too. Such a change is already in effect. */
+export function withAppliedAddresses(
+  before: Settings,
+  file: Topology,
+  completed: Topology,
+): Settings {
+  const [now, wanted, used] = [
+    settingsOf(file),
+    settingsOf(withLoopback(file)),
+    settingsOf(completed),
+  ];
+  const isApplied = (name: string): boolean =>
+    name.includes('addr of ') && wanted[name] === used[name];
+  return Object.fromEntries([
+    ...Object.entries(before).filter(([name]) => !isApplied(name)),
+    ...Object.entries(now).filter(([name]) => isApplied(name)),
+  ]);
 }
 
 /** Describes the first differences, or returns '' if there is none. */

@@ -31,7 +31,7 @@ import { replayRaftLog } from '../raft/log/log-replay.js';
 import { hostOf } from '../rpc/address.js';
 import { pdMemberOf } from '../rpc/pd-region.js';
 import { completeTopology, mustBeLocal } from './complete-topology.js';
-import { changesBetween, settingsOf } from './file-changes.js';
+import { changesBetween, settingsOf, withAppliedAddresses } from './file-changes.js';
 import {
   COMPLETED_NAME,
   type Origin,
@@ -102,12 +102,14 @@ function mustBeUsableHome(home: string, source: TopologySource): void {
 function isCreated(home: string, source: TopologySource): boolean {
   const completed = fs.join(home, COMPLETED_NAME);
   if (fs.stat(completed) === undefined) return false;
-  const nodes = knownNodes(home, readTopology(completed));
+  const used = readTopology(completed);
+  const nodes = knownNodes(home, used);
   const isGone = (node: KnownNode): boolean =>
     isEmptyWorkdir(node.workdir) && (NodeProcess.find(home, node)?.hasEnded() ?? true);
   if (nodes.every(isGone)) return false;
   mustNotHoldFile(home, nodes, source);
-  const changes = changesBetween(readOrigin(home)?.settings ?? {}, settingsOf(source.topology));
+  const before = withAppliedAddresses(readOrigin(home)?.settings ?? {}, source.topology, used);
+  const changes = changesBetween(before, settingsOf(source.topology));
   if (changes === '') return true;
   const where = `--home ${shellWord(home)}`;
   const kept = keptWorkdirs(fs, home, nodes).map((workdir) => shellWord(workdir));
@@ -119,7 +121,7 @@ function isCreated(home: string, source: TopologySource): boolean {
     {
       hint:
         `To keep the data, undo the change, or run "nokv cluster up ${where}" without --config. ` +
-        `To change an address, stop the cluster and edit ${completed}. ` +
+        `To change an address, run "nokv cluster stop ${where}", make the same change in ${completed}, and run this command again. ` +
         `To start over without the data, run "nokv cluster down --yes ${where}"${andMove}`,
       details: { file: source.file, home },
     },
@@ -285,6 +287,11 @@ async function mustHaveFreePorts(topology: Topology, source: TopologySource): Pr
     if (errno === undefined) continue;
     const isUsed = errno === 'EADDRINUSE';
     const reason = isUsed ? `${address} is in use` : `no node can listen at ${address}: ${errno}`;
+    if (source.topology.pd === undefined && at.startsWith('pd.')) {
+      throw new NokvError('NOKV_INVALID', `Cannot add PD: ${reason}`, {
+        hint: 'Run this command again, so that it chooses another port',
+      });
+    }
     throw source.refusal(
       { at, reason },
       isUsed

@@ -16,6 +16,8 @@ const HOST = '127.0.0.1';
 const NODES = 3;
 /** Where the search for free ports begins. */
 const FIRST_PORTS = { ports: 20_170, metrics: 21_170, redis: 22_170, pd: 23_170, pdHttp: 24_170 };
+/** A prime, so that store ports that differ by a round number get different offsets. */
+const PD_OFFSETS = 997;
 
 type Ports = Record<keyof typeof FIRST_PORTS, readonly number[]>;
 
@@ -81,12 +83,17 @@ export async function withOtherPorts(topology: Topology): Promise<Topology> {
   return { ...topology, stores: moved, pd: movedPd };
 }
 
-/** Returns the addresses of a single PD member, on free ports that are not in `taken`. */
+/**
+ * Returns the addresses of a single PD member, on free ports that are not in `taken`. Clusters that run side by side have different store
+ * ports, so the search starts at an offset that follows from the first of them. Two concurrent commands then rarely choose the same port.
+ */
 export async function newLocalPd(
   taken: ReadonlySet<number>,
 ): Promise<TopologyPd & { addr: string }> {
+  const [storePort = FIRST_PORTS.ports] = taken;
+  const offset = (((storePort - FIRST_PORTS.ports) % PD_OFFSETS) + PD_OFFSETS) % PD_OFFSETS;
   const addressFrom = async (first: number): Promise<string> => {
-    const ports = await freePorts(first, taken.size + 1);
+    const ports = await freePorts(first + offset, taken.size + 1);
     return `${HOST}:${ports.find((port) => !taken.has(port))}`;
   };
   return {

@@ -50,7 +50,7 @@ import {
 } from './remove-home.js';
 import { stopNodes } from './stop-nodes.js';
 import { writeText } from './text-file.js';
-import { mustBeUnheld } from './workdir-holders.js';
+import { holderText, mustBeUnheld } from './workdir-holders.js';
 import type { Statuses } from '../client/admin/cluster-status.js';
 import { type ResolvedStore, resolveStore, type Topology } from '../config/topology.js';
 import {
@@ -372,15 +372,40 @@ export class Playground {
   }
 
   #hintFor(problem: string): string {
-    if (problem.includes('EADDRINUSE'))
-      return `Another program uses the port: stop it, or change the port in ${this.file}`;
     const where = `--home ${shellWord(this.home)}`;
+    const start = `"nokv cluster start ${where}"`;
+    const [holder] = this.otherHolders();
+    if (holder !== undefined)
+      return `This command checks only its own processes, and ${holder}. Stop that process, and run ${start}`;
+    // The running nodes must restart too, because they know the old address.
+    if (problem.includes('EADDRINUSE'))
+      return `Another program uses the port: stop it, or run "nokv cluster stop ${where}" and change the port in ${this.file}. Then run ${start}`;
     const [ended] = this.#exitedNodes();
+    if (ended?.kind === 'store' && problem.includes('the workdir is empty')) {
+      return (
+        `If the disk of ${ended.name} is lost and the other stores have its data, run "${this.#joinCommand(ended)}". ` +
+        `When it prints "serves at", press Ctrl-C and run ${start}. See docs/operations/disasters.md`
+      );
+    }
     // A node that has refused to start would refuse again, so its own advice comes first.
     const advice = ended === undefined ? '' : this.#lastLogged(ended, HINT_PREFIX);
     return advice === ''
-      ? `"nokv cluster start ${where}" starts the stopped nodes, and "nokv cluster logs ${where}" shows their logs`
+      ? `${start} starts the stopped nodes, and "nokv cluster logs ${where}" shows their logs`
       : `${advice}. "nokv cluster logs ${where}" shows the logs`;
+  }
+
+  #joinCommand({ name, workdir }: PlaygroundNode): string {
+    const path = pathSeenFrom(this.home, workdir);
+    // The user may run the command in any directory, and the file's path may be relative to the home folder.
+    const place = path === workdir ? [] : ['--workdir', path];
+    return ['nokv', ...this.#commandOf(name), ...place, '--join']
+      .map((word) => shellWord(word))
+      .join(' ');
+  }
+
+  /** Returns a sentence for each node that is not running, and whose workdir another process holds. */
+  otherHolders(): readonly string[] {
+    return this.#idleNodes().flatMap((node) => holderText(this.home, node) ?? []);
   }
 
   #exitProblem(): string {
@@ -467,9 +492,13 @@ export class Playground {
     return fs.join(this.home, name, file);
   }
 
-  #spawn({ name, redis }: PlaygroundNode): void {
+  #commandOf(name: string): string[] {
     const { command = [] } = this.#known.find((node) => node.name === name) ?? {};
-    const args = [...command, '--config', this.file];
+    return [...command, '--config', this.file];
+  }
+
+  #spawn({ name, redis }: PlaygroundNode): void {
+    const args = this.#commandOf(name);
     if (redis !== null) args.push(...(readCacheFile(fs, this.home).match(/\S+/g) ?? []));
     if (!this.isFromFile && fs.stat(this.#file(name, 'member')) === undefined) args.push('--init');
     NodeProcess.start(this.home, name, args);

@@ -21,7 +21,10 @@ it('starts a file of the Go system, restarts it from another directory, and refu
     nokv(['cluster', 'up', '-d', '--config', file, ...home], {}, { cwd: from });
   const cluster = ['--cluster', `127.0.0.1:${ports[0]}`];
 
-  expect(outputOf(up(cwd))).toContain(join(cwd, 'home', 'nokv-completed.json'));
+  const completed = join(cwd, 'home', 'nokv-completed.json');
+  const first = up(cwd);
+  expect(outputOf(first)).toContain(completed);
+  expect(first.stderr).toMatch(/no cluster page.*"http_addr"/);
   for (const key of ['ada', 'tim']) outputOf(nokv(['put', key, '1', ...cluster]));
   outputOf(nokv(['cluster', 'stop', ...home]));
   outputOf(up(temporaryDirectory()));
@@ -29,7 +32,11 @@ it('starts a file of the Go system, restarts it from another directory, and refu
 
   outputOf(nokv(['cluster', 'stop', 'node-2', ...home]));
   rmSync(join(cwd, 's2'), { recursive: true });
-  expect(up(cwd).stderr).toContain('node-2 has ended: Cannot start: the workdir is empty');
+  const refusal = up(cwd).stderr;
+  expect(refusal).toContain('node-2 has ended: Cannot start: the workdir is empty');
+  expect(refusal).toMatch(
+    /"nokv serve --store 2 --host host-2 --config .* --join".*"nokv cluster start /,
+  );
   const { stderr } = nokv(['cluster', 'down', '--yes', ...home]);
   expect(stderr).toContain(`are kept: ${join(cwd, 's1')}, ${join(cwd, 's3')}`);
 });

@@ -4,6 +4,8 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { beforeEach, expect, it, onTestFinished, vi } from 'vitest';
+import ClusterHealth from '../../src/commands/cluster/health.js';
+import ClusterPs from '../../src/commands/cluster/ps.js';
 import { readTopologySource } from '../../src/config/topology-file.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { bootstrapPd } from '../../src/node/pd/bootstrap-pd.js';
@@ -13,6 +15,7 @@ import { readStoreConfig } from '../../src/node/store/store-config.js';
 import { Playground } from '../../src/playground/playground.js';
 import { HardState } from '../../src/raft/core/index.js';
 import { RaftLog } from '../../src/raft/log/raft-log.js';
+import { runInProcess } from '../cli/in-process.js';
 import { goForm } from '../config/go-form.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { freePorts } from '../ports.js';
@@ -247,4 +250,42 @@ it('does not initialize an emptied store when the folder of the file is used as 
     'No cluster has been created',
   );
   expect(spawned.flat()).not.toContain('--init');
+});
+
+it('names a process that holds a workdir and that it did not start', async () => {
+  await up();
+  const lock = createNodeEnv().fs.lockDirectory(join(home, 'node-2', 'data'));
+  onTestFinished(() => lock.release());
+  for (const command of [ClusterPs, ClusterHealth]) {
+    const { stderr } = await runInProcess(command, ['--home', home]);
+    expect(stderr).toContain(`node-2 is held by pid ${process.pid} `);
+  }
+});
+
+it('accepts a changed address once the completed file has it too', async () => {
+  const completed = (await up()).file;
+  const [old] = ports.splice(1, 1);
+  write();
+  await expect(up()).rejects.toThrow('addr of store 2 was');
+  writeFileSync(completed, readFileSync(completed, 'utf8').replaceAll(`:${old}"`, `:${ports[1]}"`));
+  expect((await up()).stores[1]?.address).toBe(`127.0.0.1:${ports[1]}`);
+});
+
+it('names the line and the column of a workdir that holds another', async () => {
+  write({
+    ...outside(),
+    pd: { addr: `127.0.0.1:${ports[2]}`, work_dir: join(root, 'store-1', 'pd') },
+  });
+  await expect(up()).rejects.toThrow(/stores\[0\]: its workdir holds that of pd.*line 1, column/);
+});
+
+it('gives the added PD of two files different ports, although neither runs yet', async () => {
+  const first = await up();
+  home = join(root, 'other');
+  ports.shift();
+  write();
+  expect((await up()).topology.pd?.addr).not.toBe(first.topology.pd?.addr);
+  expect(first.unhealthy('pd has ended: EADDRINUSE').hint).toMatch(
+    /cluster stop .*nokv-completed\.json.*cluster start /,
+  );
 });

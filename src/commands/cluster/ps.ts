@@ -25,6 +25,7 @@ export default class ClusterPs extends InspectingCommand<typeof ClusterPs> {
         metrics ?? '-',
       ]),
     );
+    for (const text of cluster.otherHolders()) this.caution(text);
     return { home: cluster.home, nodes };
   }
 }

@@ -107,6 +107,15 @@ export default class ClusterUp extends BaseCommand<typeof ClusterUp> {
       ...(cluster.isFromFile ? { config: cluster.file } : {}),
     };
     await this.#printReady(result);
+    if (
+      cluster.isFromFile &&
+      result.nodes.every(({ kind, metrics }) => kind !== 'pd' || metrics === null)
+    ) {
+      this.note(
+        `there is no cluster page, because PD has no "http_addr". To get one, add an address such as "http_addr": "127.0.0.1:24170" ` +
+          `beside the "addr" of PD in ${cluster.file}, then stop the cluster and start it again`,
+      );
+    }
     if (flags.detach) return result;
     if (this.jsonEnabled()) await this.jsonLine({ event: 'ready', ...result });
     await this.output.flush();
