@@ -379,7 +379,10 @@ export class Playground {
       return `This command checks only its own processes, and ${holder}. Stop that process, and run ${start}`;
     // The running nodes must restart too, because they know the old address.
     if (problem.includes('EADDRINUSE'))
-      return `Another program uses the port: stop it, or run "nokv cluster stop ${where}" and change the port in ${this.file}. Then run ${start}`;
+      return (
+        `Another program uses the port: stop it, or run "nokv cluster stop ${where}" ` +
+        `and change the port in ${this.file}. Then run ${start}`
+      );
     const [ended] = this.#exitedNodes();
     if (ended?.kind === 'store' && problem.includes('the workdir is empty')) {
       return (

@@ -210,7 +210,10 @@ export default class Redis extends BaseCommand<typeof Redis> {
 
   override async run(): Promise<void> {
     const startMs = performance.now();
-    const flags = await withClusterOfFile(this.flags, (level, text) => this.logEvent(text, level));
+    // A person at a terminal gets a plain note, and a log collector keeps its one format.
+    const flags = await withClusterOfFile(this.flags, (level, text) =>
+      level === 'info' && process.stderr.isTTY ? this.note(text) : this.logEvent(text, level),
+    );
     const interrupted = this.interrupted();
     this.reloadOnHangup();
     const { startRedisNode } = await import('../../node/redis/redis-node.js');
