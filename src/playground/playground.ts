@@ -41,9 +41,16 @@ import {
 import { LogTail } from './log-tail.js';
 import { healthProblem } from '../diagnose/readiness.js';
 import { type NodePlace, NodeProcess } from './node-process.js';
-import { mustBeHome, removeCluster, removeEmptyHome, wasStarted } from './remove-home.js';
+import {
+  mustBeHome,
+  nodesToDelete,
+  removeCluster,
+  removeEmptyHome,
+  wasStarted,
+} from './remove-home.js';
 import { stopNodes } from './stop-nodes.js';
 import { writeText } from './text-file.js';
+import { holderText, mustBeUnheld } from './workdir-holders.js';
 import type { Statuses } from '../client/admin/cluster-status.js';
 import { type ResolvedStore, resolveStore, type Topology } from '../config/topology.js';
 import {
@@ -365,15 +372,43 @@ export class Playground {
   }
 
   #hintFor(problem: string): string {
-    if (problem.includes('EADDRINUSE'))
-      return `Another program uses the port: stop it, or change the port in ${this.file}`;
     const where = `--home ${shellWord(this.home)}`;
+    const start = `"nokv cluster start ${where}"`;
+    const [holder] = this.otherHolders();
+    if (holder !== undefined)
+      return `This command checks only its own processes, and ${holder}. Stop that process, and run ${start}`;
+    // The running nodes must restart too, because they know the old address.
+    if (problem.includes('EADDRINUSE'))
+      return (
+        `Another program uses the port: stop it, or run "nokv cluster stop ${where}" ` +
+        `and change the port in ${this.file}. Then run ${start}`
+      );
     const [ended] = this.#exitedNodes();
+    if (ended?.kind === 'store' && problem.includes('the workdir is empty')) {
+      return (
+        `If the disk of ${ended.name} is lost and the other stores have its data, run "${this.#joinCommand(ended)}". ` +
+        `When it prints "serves at", press Ctrl-C and run ${start}. See docs/operations/disasters.md`
+      );
+    }
     // A node that has refused to start would refuse again, so its own advice comes first.
     const advice = ended === undefined ? '' : this.#lastLogged(ended, HINT_PREFIX);
     return advice === ''
-      ? `"nokv cluster start ${where}" starts the stopped nodes, and "nokv cluster logs ${where}" shows their logs`
+      ? `${start} starts the stopped nodes, and "nokv cluster logs ${where}" shows their logs`
       : `${advice}. "nokv cluster logs ${where}" shows the logs`;
+  }
+
+  #joinCommand({ name, workdir }: PlaygroundNode): string {
+    const path = pathSeenFrom(this.home, workdir);
+    // The user may run the command in any directory, and the file's path may be relative to the home folder.
+    const place = path === workdir ? [] : ['--workdir', path];
+    return ['nokv', ...this.#commandOf(name), ...place, '--join']
+      .map((word) => shellWord(word))
+      .join(' ');
+  }
+
+  /** Returns a sentence for each node that is not running, and whose workdir another process holds. */
+  otherHolders(): readonly string[] {
+    return this.#idleNodes().flatMap((node) => holderText(this.home, node) ?? []);
   }
 
   #exitProblem(): string {
@@ -428,15 +463,22 @@ export class Playground {
 
   /**
    * Stops all nodes, and deletes the cluster with all data. Returns the names of the other files in the home folder, which stay.
-   * @throws (rejects) the errors of `mustBeHome` and `stopNodes`
+   * @throws (rejects) the errors of `mustBeHome`, `mustBeUnheld` and `stopNodes`
    */
   async down(graceMs: number): Promise<readonly string[]> {
     if (!this.isFromFile) mustBeHome(fs, this.home, this.#known);
     await withHomeLock(this.home, async () => {
+      // The first check lets a refusal leave the cluster running. The second one is the proof for the deletion.
+      await mustBeUnheld(this.home, nodesToDelete(fs, this.home, this.#idleNodes()));
       await this.#stopNodes(this.#known, graceMs);
+      await mustBeUnheld(this.home, nodesToDelete(fs, this.home, this.#known));
       removeCluster(fs, this.home, this.#known);
     });
     return removeEmptyHome(fs, this.home);
+  }
+
+  #idleNodes(): readonly PlaygroundNode[] {
+    return this.nodes().filter(({ state }) => state !== 'running');
   }
 
   #named(name: string | undefined): readonly PlaygroundNode[] {
@@ -453,9 +495,13 @@ export class Playground {
     return fs.join(this.home, name, file);
   }
 
-  #spawn({ name, redis }: PlaygroundNode): void {
+  #commandOf(name: string): string[] {
     const { command = [] } = this.#known.find((node) => node.name === name) ?? {};
-    const args = [...command, '--config', this.file];
+    return [...command, '--config', this.file];
+  }
+
+  #spawn({ name, redis }: PlaygroundNode): void {
+    const args = this.#commandOf(name);
     if (redis !== null) args.push(...(readCacheFile(fs, this.home).match(/\S+/g) ?? []));
     if (!this.isFromFile && fs.stat(this.#file(name, 'member')) === undefined) args.push('--init');
     NodeProcess.start(this.home, name, args);
