@@ -54,7 +54,7 @@ const CATALOG = struct<Catalog>({
   users: list(checked<User>(USER, isSalting)),
 });
 
-export { CATALOG_KEY } from './catalog-key.js';
+export { CATALOG_KEY } from '../base/rows/catalog-key.js';
 
 /** A catalog in the form in which nodes store it and pass it on. */
 export interface EncodedCatalog {

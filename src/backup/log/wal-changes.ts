@@ -6,7 +6,7 @@
  * gateway rebuilds its key counts and its expiry index, an import checks its position against the rows, and receipts serve only the
  * members of the original.
  */
-import { CATALOG_KEY } from '../../auth/catalog-key.js';
+import { CATALOG_KEY } from '../../base/rows/catalog-key.js';
 import type { Change } from '../../base/rows/change.js';
 import { compareArrays } from '../../base/bytes/bytes.js';
 import { NokvError } from '../../base/errors.js';

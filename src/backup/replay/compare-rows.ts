@@ -2,7 +2,7 @@
  * Compares the rows that a backup covers in two databases: their keys, values and expiry times. Versions and system rows are left out,
  * because a restore assigns new ones. The empty Redis key counts as a row, and the users of a workdir are compared on their own.
  */
-import { CATALOG_KEY } from '../../auth/catalog-key.js';
+import { CATALOG_KEY } from '../../base/rows/catalog-key.js';
 import { EMPTY_BYTES } from '../../base/bytes/bytes.js';
 import type { Clock } from '../../base/env.js';
 import type { Db } from '../../engine/db.js';

@@ -1,7 +1,7 @@
 /** The users of a workdir in the change log. */
 import { describe, expect, it } from 'vitest';
 import { openBytes } from '../../../src/api/open-bytes.js';
-import { CATALOG_KEY } from '../../../src/auth/catalog-key.js';
+import { CATALOG_KEY } from '../../../src/base/rows/catalog-key.js';
 import { backupToStore } from '../../../src/backup/create-backup.js';
 import type { ChangeBatch } from '../../../src/backup/log/change-source.js';
 import { CHUNK_BYTES_MAX } from '../../../src/backup/log/chain-writer.js';
