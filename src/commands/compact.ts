@@ -1,5 +1,5 @@
 import { integer, string } from '@oclif/core/flags';
-import { NokvError } from '../base/errors.js';
+import { ModeError, NokvError } from '../base/errors.js';
 import { intersectRanges, isEmptyRange, prefixEnd, type UserRange } from '../base/key-range.js';
 import { unlessAborted } from '../base/time/aborted.js';
 import { BaseCommand } from '../cli/command/base-command.js';
@@ -20,6 +20,7 @@ import { foldOnTerminal } from '../cli/format/fold.js';
 import { watchedGarbageText } from '../cli/reports/segment-table.js';
 import { rewriteFiles } from '../engine/background/rewrite-files.js';
 import type { Db } from '../engine/db.js';
+import { CLUSTER } from '../engine/files/mode-file.js';
 import type { Stats } from '../engine/stats.js';
 import type { RequestWriter } from '../members/member/request-writer.js';
 import { openWorkdir } from '../api/open-workdir.js';
@@ -169,7 +170,12 @@ export default class Compact extends BaseCommand<typeof Compact> {
 
   async #runOnWorkdir(workdir: string): Promise<CompactSummary> {
     const { options, rewrite } = this.flags;
-    const db = await openWorkdir(workdir, options, { createIfMissing: false, alone: rewrite });
+    const db = await openWorkdir(workdir, options, {
+      createIfMissing: false,
+      alone: rewrite,
+    }).catch((error: unknown) => {
+      throw withClusterHint(error, workdir);
+    });
     try {
       const startMs = performance.now();
       const start = await this.#stats(db);
@@ -240,6 +246,15 @@ export default class Compact extends BaseCommand<typeof Compact> {
         `dropped ${formatCountOf(count, 'entry', 'entries')}, ${formatDuration(work.elapsed_ms)}`,
     );
   }
+}
+
+/** The error of an open suggests serving the workdir of a node, which does not help an operator who wants to compact it. */
+function withClusterHint(error: unknown, workdir: string): unknown {
+  if (!(error instanceof ModeError) || error.details['found'] !== CLUSTER) return error;
+  return new NokvError('NOKV_MODE', `Cannot open ${workdir}: it is in mode "${CLUSTER}"`, {
+    hint: 'Compact the stores while they run, with "nokv compact --cluster HOST:PORT". Add --store N for one of them',
+    details: error.details,
+  });
 }
 
 /** Returns the bytes of the value log that are not garbage. */

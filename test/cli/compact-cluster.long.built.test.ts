@@ -47,6 +47,14 @@ it('compacts a workdir whatever the variables of other commands say', async () =
   }
 });
 
+it('names --cluster for the workdir of a store', async () => {
+  outputOf(await nokv('put k v --create --workdir store'));
+  writeFileSync(join(base, 'store/MODE.json'), '{"mode":"cluster","store_id":2}');
+  const { stderr } = await nokv('compact --workdir store');
+  expect(stderr).toMatch(/NOKV_MODE[^]*nokv compact --cluster HOST:PORT/);
+  expect(stderr).not.toContain('nokv serve');
+});
+
 it.for([
   ['--workdir db --store 1', 'Cannot use --store with --workdir'],
   ['--cluster $ --rewrite', 'Cannot use --rewrite with --cluster'],
