@@ -168,7 +168,9 @@ function endingOfResult({ storeId }: StoreAddress, result: CompactResult): Endin
   if (result.state === 'busy') throw busyError(storeId);
   if (result.lackingBytes === 0) return { state: 'compacted', result };
   const message = `Cannot compact all files: that needs ${formatBytes(result.lackingBytes)} more free disk space beside the reserve`;
-  const hint = 'Free or add disk space, and run the command again';
+  const hint =
+    'Free or add disk space, and run the command again. That frees only rows that were deleted or overwritten before the window of ' +
+    '"nokv cluster history"';
   return { state: 'failed', result, error: new NokvError('NOKV_NO_SPACE', message, { hint }) };
 }
 

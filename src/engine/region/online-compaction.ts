@@ -77,8 +77,15 @@ export class OnlineCompaction {
       [this.phase, this.lackingBytes] = ['tables', 0];
       await this.#runner.dropEmptySegments();
       this.#noteSegments();
-      await this.#runAll(pick);
-      await this.#cleanLastLevel();
+      this.historyBytes = 0;
+      const counted = new Set<number>();
+      await this.#runAll(pick, (plan, sizes) => {
+        if (!this.#isFutile(plan, sizes)) return true;
+        this.historyBytes = sizes.historyBytes;
+        for (const { meta } of plan.inputs) counted.add(meta.fileNumber);
+        return false;
+      });
+      await this.#cleanLastLevel(counted);
       this.#noteSegments();
       this.phase = 'value log';
       await this.#collectValues();
@@ -91,6 +98,21 @@ export class OnlineCompaction {
     return this.#ranges.some((range) => rangesMeet(table, range));
   }
 
+  /**
+   * True if merging the levels would free next to nothing. A plan proves that only if it is the last step of the merge: deletes that drop
+   * nothing in one level may drop much in the next one.
+   */
+  #isFutile({ inputs, outputLevel }: CompactionPlan, { droppedBytes }: GarbageSizes): boolean {
+    const metas = inputs.map(({ meta }) => meta);
+    const numbers = new Set(metas.map(({ fileNumber }) => fileNumber));
+    const above = this.#db.parts.tree.current.version.levels.slice(0, LAST_LEVEL).flat();
+    return (
+      outputLevel === LAST_LEVEL &&
+      droppedBytes < GARBAGE_RATIO * diskBytes(metas) &&
+      above.every((table) => numbers.has(table.fileNumber) || !this.#isInRange(table))
+    );
+  }
+
   #noteSegments(): void {
     for (const table of this.#db.parts.tree.current.version.levels.flat()) {
       if (!this.#isInRange(table)) continue;
@@ -98,18 +120,17 @@ export class OnlineCompaction {
     }
   }
 
-  /** Measures each table of the last level once, in key order, and rewrites those that still have garbage. */
-  async #cleanLastLevel(): Promise<void> {
+  /** Measures each table of the last level once, in key order, and rewrites those that still have garbage. It skips those in `counted`. */
+  async #cleanLastLevel(counted: ReadonlySet<number>): Promise<void> {
     const { tree } = this.#db.parts;
     const { quarantined } = this.#runner.claims;
-    this.historyBytes = 0;
     for (let from: Uint8Array = EMPTY_BYTES; ;) {
       const meta = tablesOf(tree.current.version, LAST_LEVEL).find(
         (table) => compareArrays(table.upper, from) > 0 && this.#isInRange(table),
       );
       if (meta === undefined) return;
       from = meta.upper;
-      if (quarantined.has(meta.fileNumber)) continue;
+      if (quarantined.has(meta.fileNumber) || counted.has(meta.fileNumber)) continue;
       const sizes = await this.#measure({ inputs: [{ level: LAST_LEVEL, meta }], olderRanges: [] });
       this.historyBytes += sizes.historyBytes;
       if (sizes.droppedBytes >= GARBAGE_RATIO * diskBytes([meta]))
@@ -145,11 +166,14 @@ export class OnlineCompaction {
     }
   }
 
-  /** Runs the plans of `pick` until there is none, or until one does not fit on the disk. */
-  async #runAll(pick: () => CompactionPlan | undefined): Promise<void> {
+  /** Runs the plans of `pick` until there is none, or until one does not fit on the disk. That one lacks space if it `isNeeded`. */
+  async #runAll(
+    pick: () => CompactionPlan | undefined,
+    isNeeded: (plan: CompactionPlan, sizes: GarbageSizes) => boolean = () => true,
+  ): Promise<void> {
     const { tree } = this.#db.parts;
-    /** The size of the tables that a plan writes, by the plan's inputs. It is measured only if the size of the inputs does not fit. */
-    const measured = new Map<string, number>();
+    /** What a plan keeps and drops, by the plan's inputs. It is measured only if the size of the inputs does not fit. */
+    const measured = new Map<string, GarbageSizes>();
     for (;;) {
       await tree.remover.drained();
       let [unfit, jobBytes, lackingBytes] = [undefined as CompactionPlan | undefined, 0, 0];
@@ -161,21 +185,24 @@ export class OnlineCompaction {
         if (plan === undefined) return undefined;
         const inputBytes = plan.isMove ? 0 : sumOfBytes(plan.inputs.map(({ meta }) => meta));
         const valueBytes = Math.min(movedBytes(plan), this.#db.options.valueLogFileBytes);
-        const bytes = SIZE_MARGIN * (measured.get(inputsOf(plan)) ?? inputBytes) + valueBytes;
+        const tableBytes = measured.get(inputsOf(plan))?.keptTableBytes ?? inputBytes;
+        const bytes = SIZE_MARGIN * tableBytes + valueBytes;
         lackingBytes = bytes === 0 ? 0 : Math.ceil(bytes - this.#spareBytes());
         if (lackingBytes > 0) return void (unfit = plan);
         [jobBytes, this.isWriting] = [inputBytes + valueBytes, bytes > 0];
         return { ...plan, cancel: this.#cancel.buffer };
       });
       if (unfit === undefined) return;
-      if (measured.has(inputsOf(unfit))) {
-        this.lackingBytes = Math.min(this.lackingBytes || Infinity, lackingBytes);
+      const sizes = measured.get(inputsOf(unfit));
+      if (sizes !== undefined) {
+        if (isNeeded(unfit, sizes))
+          this.lackingBytes = Math.min(this.lackingBytes || Infinity, lackingBytes);
         return;
       }
       // An automatic compaction may have replaced the inputs since the pick.
       const live = new Set(tree.current.version.levels.flat().map(({ fileNumber }) => fileNumber));
       if (unfit.inputs.every(({ meta }) => live.has(meta.fileNumber)))
-        measured.set(inputsOf(unfit), (await this.#measure(unfit)).keptTableBytes);
+        measured.set(inputsOf(unfit), await this.#measure(unfit));
     }
   }
 

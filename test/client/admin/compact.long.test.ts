@@ -215,6 +215,17 @@ describe('a disk with little space', () => {
     expect(world.compactions(1)).toBe(compactions);
   });
 
+  it('asks for no space while the history holds back all garbage', async () => {
+    const world = await Loaded.start();
+    await limit(world, -512 * KIB);
+    await world.write((row) => row % 2 === 0);
+    const outcomes = await world.compact({ storeId: 1 });
+    expect(statesOf(outcomes)).toEqual(['compacted']);
+    expect(outcomes[0]!.result!.historyBytes / DATA_BYTES).toBeCloseTo(0.5, 1);
+    await world.pass(2 * HISTORY_MS);
+    expect(statesOf(await world.compact({ storeId: 1 }))).toEqual(['NOKV_NO_SPACE']);
+  });
+
   it('is compacted in steps that fit', async () => {
     const world = await Loaded.start();
     await world.write((row) => row % 2 === 0);
