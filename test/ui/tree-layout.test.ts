@@ -57,6 +57,20 @@ describe('the key axis', () => {
     expect(positions[7]! - positions[6]!).toBeGreaterThan(0.7);
   });
 
+  it("gives most of the axis to the data, although a flush ends among the store's own keys", () => {
+    const own = rangeOf('apply', 'store', FAMILY_SYSTEM);
+    const flush = { lower: rangeOf('a').lower, upper: own.upper };
+    const bounds = [rangeOf('').lower, rangeOf('m').lower, Uint8Array.of(FAMILY_DEFAULT + 1)];
+    const regions = [0, 1].map((i) => ({ lower: bounds[i]!, upper: bounds[i + 1]! }));
+    const axis = new KeyAxis([flush, own], regions);
+    const [first, second, ofStore] = [...regions, own].map((range) => {
+      const { lower, upper } = axis.rangeOf(range);
+      return axis.positions[upper]! - axis.positions[lower]!;
+    });
+    expect(Math.min(first!, second!)).toBeGreaterThan(0.35);
+    expect(ofStore).toBeGreaterThan(0.05);
+  });
+
   it('labels bounds with their collections and families, and escapes control characters', () => {
     const orders = collectionPrefix(new Uint8Array(0), 'orders');
     const row = Buffer.concat([orders.subarray(0, -1), Buffer.from('\xfe\0r\xff', 'latin1')]);

@@ -11,6 +11,7 @@ import { decodeOrdered } from '../../encoding/ordered.js';
 import { reportedRangeOf } from '../../engine/inspect/findings.js';
 import {
   commitRecordsOf,
+  DATA_FAMILIES,
   FAMILY_DEFAULT,
   familyName,
   locksOf,
@@ -33,6 +34,8 @@ export interface AxisRange {
 const GAPS_SHARE = 0.1;
 /** The further length that a table can claim in `coreWidths`. A table with more gaps claims none, which keeps the cost linear. */
 const [CORE_WEIGHT, CORE_GAPS_MAX] = [3, 256];
+/** The families without user data get at most this share of the axis, if it has user data too. */
+const BOOKKEEPING_SHARE_MAX = 0.15;
 /** A label shows at most this many bytes of a key. */
 const LABEL_BYTES_MAX = 200;
 
@@ -85,15 +88,28 @@ function positionsOf(bounds: readonly string[], tables: readonly AxisRange[]): n
     changes[upper] = (changes[upper] as number) - 1 / (upper - lower);
   }
   const cores = coreWidths(bounds, tables);
-  const ends: number[] = [];
   let width = (GAPS_SHARE * Math.max(1, tables.length)) / bounds.length;
-  let end = 0;
-  for (const [gap, change] of changes.entries()) {
-    ends.push(end);
+  const widths = Array.from(changes.subarray(0, -1), (change, gap) => {
     width += change;
-    end += width + (cores[gap] as number);
-  }
+    return width + (cores[gap] as number);
+  });
+  const ends = bounds.length === 0 ? [] : [0];
+  for (const one of limitBookkeeping(bounds, widths)) ends.push((ends.at(-1) as number) + one);
   return ends.map((one) => one / (ends.at(-1) || 1));
+}
+
+/** Narrows the gaps that begin outside the user's data. Most flushes of a store end among its own few keys, which would fill the axis. */
+function limitBookkeeping(bounds: readonly string[], widths: readonly number[]): number[] {
+  const isData = (gap: number): boolean =>
+    DATA_FAMILIES.includes((bounds[gap] as string).charCodeAt(0));
+  let [data, others] = [0, 0];
+  for (const [gap, width] of widths.entries()) {
+    if (isData(gap)) data += width;
+    else others += width;
+  }
+  const allowed = (data * BOOKKEEPING_SHARE_MAX) / (1 - BOOKKEEPING_SHARE_MAX);
+  const scale = data > 0 && others > allowed ? allowed / others : 1;
+  return widths.map((width, gap) => (isData(gap) ? width : scale * width));
 }
 
 /**
