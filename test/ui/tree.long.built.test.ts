@@ -182,6 +182,18 @@ describe.runIf(hasChromium())('the tree of nokv ui', () => {
     expect(await blocks(later, 'L0').count()).toBe(2);
   });
 
+  it('counts the tables that the top row of a deep L0 joins', async () => {
+    const workdir = join(temporaryDirectory(), 'data');
+    const db = await open(workdir, { autoCompaction: false });
+    for (let i = 0; i < 30; i++) {
+      await db.batch(puts(0, 2));
+      await db.flush();
+    }
+    await db.close();
+    const page = await visitTree(workdir);
+    expect(await blocks(page, 'L0', '.is-many').innerText()).toMatch(/^7 tables/);
+  });
+
   it('groups narrow tables, zooms to them, and says that a rewrite has cut the history', async () => {
     const workdir = join(temporaryDirectory(), 'data');
     const db = await open(workdir, { tableBytes: 16_384, manifestRewriteBytes: 4096 });

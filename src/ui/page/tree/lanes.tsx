@@ -6,6 +6,7 @@ import {
   blocksOf,
   countBefore,
   isPresent,
+  LANES_MAX,
   lanesOf,
   pixelOf,
   type Scale,
@@ -46,6 +47,9 @@ export function Level(
     TABLE_PIXELS_MIN + (TABLE_PIXELS_MAX - TABLE_PIXELS_MIN) * Math.sqrt(size / largest);
   const depth = lanes.reduce((sum, lane) => sum + heightOf(largestOf(lane)), 0);
   const shrink = Math.min(1, L0_PIXELS_MAX / depth);
+  // The top lane of a deep L0 joins tables, so it stays high enough for their count.
+  const heightIn = (lane: number, size: number): number =>
+    Math.max(lane === 0 && lanes.length === LANES_MAX ? LABEL_PIXELS : 0, shrink * heightOf(size));
   const first = tables.find((table) => pixelOf(scale, table.upper) > 0) ?? tables[0];
   return (
     <div class="level" role="group" aria-label={`L${level}`}>
@@ -62,13 +66,13 @@ export function Level(
         {deletes > 0 && <span>{percentText(deletes / entries)} deletes</span>}
       </button>
       <div class="lanes">
-        {lanes.map((lane) => (
-          <div class="lane" style={{ height: `${shrink * heightOf(largestOf(lane))}px` }}>
+        {lanes.map((lane, index) => (
+          <div class="lane" style={{ height: `${heightIn(index, largestOf(lane))}px` }}>
             {blocksOf(lane, scale).map((block) =>
               tableBlock(
                 props,
                 block,
-                shrink * heightOf(totalsOf(block.items).bytes / block.items.length),
+                heightIn(index, totalsOf(block.items).bytes / block.items.length),
               ),
             )}
           </div>
@@ -109,7 +113,9 @@ function tableBlock(
     `${tree.keys[block.lower]} .. ${tree.keys[block.upper]}`,
     isOne && fault,
   ];
-  const labels = isOne ? [`${number} · ${bytesText(bytes)}`, String(number)] : [name];
+  const labels = isOne
+    ? [`${number} · ${bytesText(bytes)}`, String(number)]
+    : [name, counted(items.length, 'table')];
   const label = labels.find(({ length }) => (length + 1) * CHARACTER_PIXELS <= right - left);
   return (
     <button
