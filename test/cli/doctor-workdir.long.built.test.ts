@@ -74,7 +74,9 @@ describe('nokv doctor --workdir', () => {
     const before = await run(`nokv doctor -w ${shellWord(path)}`);
     expect(before).toMatchObject({
       status: 0,
-      stderr: expect.stringContaining('No full backup is'),
+      stderr: expect.stringMatching(
+        /No full backup is[^]* nokv backup create --workdir .+ --to \.\/backups\n/,
+      ),
     });
     await run(`nokv backup create -w ${shellWord(path)} --to target`);
     expect(await backupsOf(path)).toMatchObject({ log_lag_ms: null, notice: null });

@@ -162,6 +162,15 @@ describe('diagnoseCluster', () => {
     ]),
   );
 
+  it('prints a whole command for the first backup, on a line of its own', () => {
+    const survey = clusterSurvey(led(), undefined, NOW_MS);
+    const backups = { nowMs: NOW_MS, lastFullMs: undefined, logLagMs: undefined };
+    const diagnosis = diagnoseCluster({ ...survey, backups }, { cluster: 's1:1,s2:1' });
+    expect(backupLines(diagnosis, false).map((line) => line.trim())).toContain(
+      'nokv backup create --cluster s1:1,s2:1 --to ./backups',
+    );
+  });
+
   const members = leader.members.map((one) =>
     one.storeId === 3 ? { ...one, role: 'learner' as const } : one,
   );

@@ -38,10 +38,12 @@ export function diagnosisLines(
 export function backupLines({ kind, backups }: Diagnosis, mayColor: boolean): string[] {
   if (backups === undefined) return [];
   const { last_full_age_ms: ageMs, log_lag_ms: lagMs, notice } = backups;
-  const full = labelled('backup', notice ?? `last full backup ${ageText(ageMs ?? 0, 'ago')}`);
+  const [prose, command] = splitCommand(notice ?? `last full backup ${ageText(ageMs ?? 0, 'ago')}`);
+  const full = labelled('backup', prose);
   const log = lagMs === null ? UNKNOWN_LAG[kind] : ageText(lagMs, 'behind');
   return [
     ...full.map((line) => (mayColor && notice !== null ? chalk[COLORS.note](line) : line)),
+    ...(command === undefined ? [] : labelled('', command, Infinity)),
     ...labelled('log', `change log ${log}`),
   ];
 }
@@ -54,7 +56,7 @@ function ageText(ms: number, word: string): string {
 function findingLines(finding: Finding, mayColor: boolean): string[] {
   const { id, severity, summary, evidence, advice, commands } = finding;
   const head = labelled(severity.toUpperCase(), `${id}: ${summary}`);
-  const [, prose = advice, command] = /^(.*?:) (nokv .*)$/.exec(advice) ?? [];
+  const [prose, command] = splitCommand(advice);
   const hasOwnLine = command !== undefined && !commands.includes(command);
   return [
     ...head.map((line) => (mayColor ? chalk[COLORS[severity]](line) : line)),
@@ -63,6 +65,12 @@ function findingLines(finding: Finding, mayColor: boolean): string[] {
     ...(hasOwnLine ? labelled('', command, Infinity) : []),
     ...commands.flatMap((line) => labelled('  run', line, Infinity)),
   ];
+}
+
+/** Separates the command that ends a text after a colon. A folded command could not be pasted. */
+function splitCommand(text: string): [prose: string, command: string | undefined] {
+  const [, prose = text, command] = /^(.*?:) (nokv .*)$/.exec(text) ?? [];
+  return [prose, command];
 }
 
 function labelled(label: string, text: string, width = LINE_WIDTH - LABEL_WIDTH): string[] {

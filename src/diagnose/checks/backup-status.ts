@@ -18,11 +18,17 @@ export interface BackupStatus {
 
 const NO_BACKUP_RECORDED = 'No full backup is recorded.';
 
+/** The doctor prints a command that follows a colon on a line of its own. */
+const howToBackUp = (source: string): string =>
+  `To take one, choose a directory for --to and run: nokv backup create ${source} --to ./backups`;
+
+/** `path` and `cluster` are already quoted for the shell. */
 export const BACKUP_NOTICES = {
-  workdir:
-    `${NO_BACKUP_RECORDED} Take one with "nokv backup create". A backup leaves no record here if it may not write to the workdir, ` +
-    'uses another path, or runs release 0.9.0 or earlier.',
-  cluster: `${NO_BACKUP_RECORDED} Take one with "nokv backup create --cluster".`,
+  workdir: (path: string): string =>
+    `${NO_BACKUP_RECORDED} A backup leaves no record here if it may not write to the workdir, uses another path, or runs release ` +
+    `0.9.0 or earlier. ${howToBackUp(`--workdir ${path}`)}`,
+  cluster: (cluster: string): string =>
+    `${NO_BACKUP_RECORDED} ${howToBackUp(`--cluster ${cluster}`)}`,
   unanswered: 'No node has said when the last full backup was taken.',
   process:
     'This process does not know the last full backup. Run the doctor with --workdir or --cluster.',

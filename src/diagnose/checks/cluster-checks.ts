@@ -100,7 +100,10 @@ export function diagnoseCluster(survey: ClusterSurvey, flags: ClusterFlags): Dia
   const fullNodes = new Set(
     survey.alarms.filter(({ kind }) => kind === 'disk-full').map(({ node }) => node),
   );
-  const notice = BACKUP_NOTICES[survey.backups?.isUnanswered === true ? 'unanswered' : 'cluster'];
+  const notice =
+    survey.backups?.isUnanswered === true
+      ? BACKUP_NOTICES.unanswered
+      : BACKUP_NOTICES.cluster(cluster);
   const backups = survey.backups && backupStatusOf(survey.backups, notice);
   return diagnosisOf({ kind: 'cluster', target, overview, ...(backups && { backups }) }, [
     ...alarmFindings(survey.alarms, cluster),

@@ -261,7 +261,7 @@ function backupsIn({ stats, nowMs }: ProcessFacts): BackupStatus {
   const lastFullMs = numberAt(stats, 'last_backup_ms');
   const hasCheckpoint = numberAt(stats, 'backup_log.checkpoint_ms') !== null;
   const logLagMs = hasCheckpoint ? (numberAt(stats, 'backup_log.lag_ms') ?? undefined) : undefined;
-  const notice = BACKUP_NOTICES[lastFullMs === null ? 'process' : 'cluster'];
+  const notice = lastFullMs === null ? BACKUP_NOTICES.process : BACKUP_NOTICES.cluster('HOST:PORT');
   return backupStatusOf({ nowMs, lastFullMs: lastFullMs || undefined, logLagMs }, notice);
 }
 

@@ -25,7 +25,8 @@ export function diagnoseWorkdir(survey: WorkdirSurvey, isQuick = false): Diagnos
   const fatal = fatalFindings(survey);
   // With a corrupt manifest, every table looks orphaned and an open would not recover, so the lesser checks would mislead.
   const isReadable = fatal.every(({ evidence }) => evidence.length === 0);
-  const backups = survey.backups && backupStatusOf(survey.backups, BACKUP_NOTICES.workdir);
+  const backups =
+    survey.backups && backupStatusOf(survey.backups, BACKUP_NOTICES.workdir(shellWord(path)));
   return diagnosisOf({ kind: 'workdir', target: path, overview, ...(backups && { backups }) }, [
     ...fatal,
     checkDisk(survey, 'The disk', command('space', survey)),

@@ -1,4 +1,5 @@
 /** The summary tiles for the cluster. The tile that counts regions with problems is a button that lists them. */
+import { shellWord } from '../../base/text/shell-word.js';
 import type { ClusterView, NodesView, ReportedStore } from '../dashboard/view-types.js';
 import { byId, element } from './element.js';
 import { backupTexts, countText, recordedAgeMs, sizeText } from './format.js';
@@ -64,7 +65,9 @@ export class Tiles {
     regions: readonly Region[],
     unlisted?: ClusterView['unlisted'],
   ): void {
-    const up = stores.filter(({ state }) => state !== 'silent' && state !== 'dead').length;
+    const running = stores.filter(({ state }) => state !== 'silent' && state !== 'dead');
+    const up = running.length;
+    showAddress(running[0]?.address);
     const sum = (at: 'bytes' | 'writes' | 'reads'): string => {
       const all = regions.reduce((so, region) => so + region[at], unlisted?.[at] ?? 0);
       return at === 'bytes' ? sizeText(all) : countText(all);
@@ -88,4 +91,11 @@ export class Tiles {
       bad > 0 ? 'bad' : '',
     );
   }
+}
+
+/** Completes the commands that the page suggests. Unchanged text is left alone, so that a refresh keeps the user's selection. */
+function showAddress(address: string | undefined): void {
+  const word = shellWord(address || 'HOST:PORT');
+  for (const element of document.querySelectorAll('.cluster-address'))
+    if (element.textContent !== word) element.textContent = word;
 }

@@ -235,7 +235,10 @@ describe.runIf(has('Chromium', executablePath !== undefined))('the page in a bro
       await using live = await (browser as Browser).newPage();
       live.setDefaultTimeout(0);
       await live.goto(`http://${address}`);
-      await live.locator('#no-backup').waitFor();
+      for (const name of ['create', 'follow']) {
+        const command = new RegExp(`^nokv backup ${name} --cluster [\\d.]+:\\d+ --to\\s+\\./backups$`);
+        await live.locator('#no-backup').getByText(command).waitFor();
+      }
       const lineOf = (id: number) => live.locator(`.diskBytes path[data-store="${id}"]`);
       const victim = await cluster.busiest(cluster.stores);
       const { storeId } = victim;
