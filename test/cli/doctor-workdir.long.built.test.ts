@@ -63,6 +63,12 @@ describe('nokv doctor --workdir', () => {
     expect(status).toBe(0);
   });
 
+  it('does not take a restored workdir for a crashed one', async () => {
+    await run(`nokv backup create -w ${shellWord(workdir())} --to plain-target`);
+    await run('nokv backup restore --from plain-target --to unopened');
+    expect((await run('nokv doctor -w unopened')).stdout).toMatch(/ stopped, [^]*\nhealthy\n$/);
+  });
+
   it('shows the backups of a workdir, but not in its copy or in a restore', async () => {
     const path = workdir();
     const backupsOf = async (at: string) => diagnoseWorkdir(await surveyWorkdir(at)).backups;

@@ -76,7 +76,10 @@ export function ownerOf(inspection: Inspection): Pick<WorkdirSurvey, 'state' | '
   if (lock !== undefined) return { state: LOCKED_STATES[lock.state], holder: lock.holder };
   if (manifest.findings.some(({ kind }) => kind !== 'tail'))
     return { state: 'unreadable', holder: '' };
-  return { state: version.isCleanClose ? 'stopped' : 'crashed', holder: '' };
+  // A restore writes a manifest without a close. Every open for writing begins a WAL segment, so no such open has followed.
+  const isUnopened =
+    version.wals.size === 0 && !inspection.files.some(({ kind }) => kind === 'wal');
+  return { state: version.isCleanClose || isUnopened ? 'stopped' : 'crashed', holder: '' };
 }
 
 /** Does not fail if the database cannot be read, because the other figures of a corrupt workdir are still useful. */

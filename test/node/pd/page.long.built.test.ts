@@ -236,7 +236,9 @@ describe.runIf(has('Chromium', executablePath !== undefined))('the page in a bro
       live.setDefaultTimeout(0);
       await live.goto(`http://${address}`);
       for (const name of ['create', 'follow']) {
-        const command = new RegExp(`^nokv backup ${name} --cluster [\\d.]+:\\d+ --to\\s+\\./backups$`);
+        const command = new RegExp(
+          `^nokv backup ${name} --cluster [\\d.]+:\\d+ --to\\s+\\./backups$`,
+        );
         await live.locator('#no-backup').getByText(command).waitFor();
       }
       const lineOf = (id: number) => live.locator(`.diskBytes path[data-store="${id}"]`);
