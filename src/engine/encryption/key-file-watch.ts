@@ -6,11 +6,12 @@ import { KEY_FILES_CHECK_MS } from '../../base/crypto/key-file.js';
 import type { Env, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import type { WorkdirEncryption } from '../../base/key-types.js';
-import { keepKeyFiles, type KeyFileContent } from './key-files.js';
+import { keepKeyFiles, keepKeyFilesBlocking, type KeyFileContent } from './key-files.js';
 
 export class KeyFileWatch {
   readonly #env: Env;
   readonly #encryption: WorkdirEncryption;
+  readonly #cancelExitHook: (() => void) | undefined;
   #last: KeyFileContent;
   #timer: Timer | undefined;
   #checking: Promise<void> = Promise.resolve();
@@ -19,6 +20,7 @@ export class KeyFileWatch {
     this.#env = env;
     this.#encryption = encryption;
     this.#last = { bytes: encryption.keyFile, keyId: encryption.keyId };
+    this.#cancelExitHook = env.executor.onExit?.(this.#checkAtExit);
     this.#schedule();
   }
 
@@ -26,9 +28,21 @@ export class KeyFileWatch {
   async close(): Promise<void> {
     this.#timer?.cancel();
     this.#timer = undefined;
+    this.#cancelExitHook?.();
     await this.#checking;
     await keepKeyFiles(this.#env, this.#encryption, this.#last);
   }
+
+  /** A program may exit without closing its database. */
+  readonly #checkAtExit = (): void => {
+    try {
+      keepKeyFilesBlocking(this.#env, this.#encryption, this.#last);
+    } catch (error) {
+      if (!(error instanceof NokvError)) throw error;
+      const fields = { workdir: this.#encryption.workdir, message: error.message };
+      this.#env.log.write('error', 'lost key files not put back at exit', fields);
+    }
+  };
 
   #schedule(): void {
     this.#timer = this.#env.clock.setTimer(KEY_FILES_CHECK_MS, () => {

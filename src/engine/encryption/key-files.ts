@@ -19,7 +19,12 @@ import { CorruptionError, IoError, NokvError } from '../../base/errors.js';
 import { KEY_LOCK_NAME, WORKDIR_KEY_NAMES } from '../../base/files/marker-names.js';
 import { lockOffThread, lockPatiently } from '../../base/files/patient-lock.js';
 import { writeDraftSteps } from '../../base/files/replace-file.js';
-import { directorySync, runOffThread, type SyncSteps } from '../../base/files/sync-steps.js';
+import {
+  directorySync,
+  runBlocking,
+  runOffThread,
+  type SyncSteps,
+} from '../../base/files/sync-steps.js';
 import { keyError } from '../../base/key-errors.js';
 import type { Keys, SecretKey, WorkdirEncryption } from '../../base/key-types.js';
 import { keysOf } from '../../base/keys.js';
@@ -105,40 +110,75 @@ export type KeyFileContent = Pick<KeyFile, 'bytes' | 'keyId'>;
 /**
  * Reads the key files of an open database, and puts back the lost ones if its data is still there. They get the content of the other copy,
  * or else `last`. The data key is never sealed again, because the key of this process may have been retired. Resolves to the next `last`.
+ * While one copy is intact, a failure to write the other is only logged.
  * @throws (rejects) LockedError during a change of the key; FormatError, IoError
  */
 export async function keepKeyFiles(
   env: Env,
-  { workdir, dataKey }: WorkdirEncryption,
+  encryption: WorkdirEncryption,
   last: KeyFileContent,
 ): Promise<KeyFileContent> {
-  const fs = env.fs.plain ?? env.fs;
-  const survey = (): { readonly own: KeyFile | undefined; readonly lost: readonly string[] } => {
-    const copies = WORKDIR_KEY_NAMES.map((name) => readCopy(fs, workdir, name));
-    const { own, lost } = surveyKeyFiles(workdir, WORKDIR_KEY_FILE, copies, dataKey.id);
-    // A failed read proves no loss. The file may hold the result of a change of the key.
-    const proven = lost.filter((name) =>
-      copies.some((copy) => copy.name === name && copy.failure === undefined),
-    );
-    const hasData =
-      proven.length > 0 && usedIdsOf(fs, workdir, namesIn(fs, workdir)).includes(dataKey.id);
-    return { own, lost: hasData ? proven : [] };
-  };
-  const first = survey();
-  let content = first.own ?? last;
+  const [plain, { workdir }] = [{ ...env, fs: env.fs.plain ?? env.fs }, encryption];
+  const { own, lost } = surveyWorkdir(plain.fs, encryption);
   // Taking the lock would create a workdir that was deleted, so the proof comes first.
-  if (first.lost.length === 0) return content;
-  await withKeyLock({ ...env, fs }, workdir, async () => {
-    const { own, lost } = survey();
-    content = own ?? content;
-    if (lost.length === 0) return;
-    await runOffThread(writeCopiesSteps(fs, workdir, lost, content.bytes, own?.name));
-    env.log.write('warn', 'lost key files put back', {
-      workdir,
-      files: lost.join(', '),
-      keyId: content.keyId,
-    });
-  });
+  if (lost.length === 0) return own ?? last;
+  try {
+    return await withKeyLock(plain, workdir, () =>
+      runOffThread(putBackSteps(plain, encryption, own ?? last)),
+    );
+  } catch (error) {
+    if (own === undefined || !(error instanceof NokvError)) throw error;
+    env.log.write('warn', 'key file not repaired', { workdir, message: error.message });
+    return own;
+  }
+}
+
+/** Does the work of `keepKeyFiles` in a process that is exiting, if no intact copy is left. @throws LockedError, FormatError, IoError */
+export function keepKeyFilesBlocking(
+  env: Env,
+  encryption: WorkdirEncryption,
+  last: KeyFileContent,
+): void {
+  const fs = env.fs.plain ?? env.fs;
+  const { own, lost } = surveyWorkdir(fs, encryption);
+  if (own !== undefined || lost.length === 0) return;
+  const lock = fs.lockDirectory(makeKeyLockDirectory(fs, encryption.workdir));
+  try {
+    runBlocking(putBackSteps({ ...env, fs }, encryption, last));
+  } finally {
+    lock.release();
+  }
+}
+
+/** Returns an intact copy of the data key, and the names of the copies that are proven to be lost while the data remains. */
+function surveyWorkdir(
+  fs: Fs,
+  { workdir, dataKey }: WorkdirEncryption,
+): { readonly own: KeyFile | undefined; readonly lost: readonly string[] } {
+  const copies = WORKDIR_KEY_NAMES.map((name) => readCopy(fs, workdir, name));
+  const { own, lost } = surveyKeyFiles(workdir, WORKDIR_KEY_FILE, copies, dataKey.id);
+  // A failed read proves no loss. The file may hold the result of a change of the key.
+  const proven = lost.filter((name) =>
+    copies.some((copy) => copy.name === name && copy.failure === undefined),
+  );
+  const hasData =
+    proven.length > 0 && usedIdsOf(fs, workdir, namesIn(fs, workdir)).includes(dataKey.id);
+  return { own, lost: hasData ? proven : [] };
+}
+
+/** The caller holds the key lock. The files are read again, because the key may have been changed before that. */
+function* putBackSteps(
+  { fs, log }: Env,
+  encryption: WorkdirEncryption,
+  last: KeyFileContent,
+): SyncSteps<KeyFileContent> {
+  const { workdir } = encryption;
+  const { own, lost } = surveyWorkdir(fs, encryption);
+  const content = own ?? last;
+  if (lost.length === 0) return content;
+  yield* writeCopiesSteps(fs, workdir, lost, content.bytes, own?.name);
+  const fields = { workdir, files: lost.join(', '), keyId: content.keyId };
+  log.write('warn', 'lost key files put back', fields);
   return content;
 }
 
@@ -230,13 +270,18 @@ function* writeCopiesSteps(
 }
 
 /** The directory stays, because its removal could race with the next holder. */
-async function withKeyLock(env: Env, workdir: string, work: () => Promise<void>): Promise<void> {
-  const { fs } = env;
+function makeKeyLockDirectory(fs: Fs, workdir: string): string {
   const directory = fs.join(workdir, KEY_LOCK_NAME);
   fs.makeDirectory(directory, fs.accessOf?.(workdir));
+  return directory;
+}
+
+async function withKeyLock<T>(env: Env, workdir: string, work: () => Promise<T>): Promise<T> {
+  const { fs } = env;
+  const directory = makeKeyLockDirectory(fs, workdir);
   const lock = await lockPatiently(() => lockOffThread(fs, directory), env.clock, env.log);
   try {
-    await work();
+    return await work();
   } finally {
     lock.release();
   }

@@ -1,12 +1,13 @@
 /** An open database puts back its lost key files. */
-import { rmSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, it } from 'vitest';
+import { expect, it, vi } from 'vitest';
 import { KEY_FILES_CHECK_MS } from '../../../src/base/crypto/key-file.js';
 import { parseKeys } from '../../../src/base/crypto/secret-key.js';
 import { openDb } from '../../../src/engine/db.js';
 import { KeyFileWatch } from '../../../src/engine/encryption/key-file-watch.js';
 import { changeWorkdirKey } from '../../../src/engine/encryption/key-files.js';
+import { createNodeEnv } from '../../../src/env/node-env.js';
 import { open } from '../../../src/index.js';
 import { KeptLog } from '../../auth/catalogs.js';
 import { drive, pass } from '../../backup/log/log-fixture.js';
@@ -70,4 +71,24 @@ it('a real database does not advise a reopen, and has its key files again when i
   await db.close();
   await using again = await open(workdir, options);
   expect(again.get('pin')).toBe('4711');
+});
+
+it('closes cleanly if one copy cannot be written, because the other suffices', async () => {
+  const workdir = join(temporaryDirectory(), 'db');
+  const db = await open(workdir, { encryptionKey: A });
+  rmSync(join(workdir, 'NOKV-KEY.copy'));
+  mkdirSync(join(workdir, 'NOKV-KEY.copy.tmp'));
+  await expect(db.close()).resolves.toBeUndefined();
+});
+
+it('puts them back when the program exits without closing the database', async () => {
+  const workdir = join(temporaryDirectory(), 'db');
+  const env = createNodeEnv();
+  const onExit = vi.spyOn(env.executor as Required<typeof env.executor>, 'onExit');
+  await using db = await openDb(env, workdir, { encryptionKey: A });
+  const contents = () => NAMES.map((name) => readFileSync(join(db.workdir, name)));
+  const before = contents();
+  for (const name of NAMES) rmSync(join(workdir, name));
+  for (const [hook] of onExit.mock.calls) hook();
+  expect(contents()).toEqual(before);
 });
