@@ -7,7 +7,7 @@ import { setMaxListeners } from 'node:events';
 import { unlessAborted } from '../../base/time/aborted.js';
 import type { Env } from '../../base/env.js';
 import { ClosedError, CorruptionError, hasCode, IoError, NokvError } from '../../base/errors.js';
-import type { ObjectStore, TargetLock } from '../../base/object-store.js';
+import type { ObjectStore, TargetLock, TargetSealing } from '../../base/object-store.js';
 import { backoffMs } from '../../base/time/backoff.js';
 import { RateLimiter } from '../../base/time/rate-limiter.js';
 import { ThrottledLog } from '../../base/throttled-log.js';
@@ -295,11 +295,7 @@ class Follower implements LogFollower {
     const { clock } = this.#env;
     const startMs = clock.monotonicMs();
     try {
-      if (this.#store.sealing !== undefined)
-        await this.#store.sealing.keepKeyFiles(
-          this.#stopping !== undefined || this.#failures > 0,
-          this.#abort.signal,
-        );
+      if (this.#store.sealing !== undefined) await this.#keepKeyFiles(this.#store.sealing);
       if (!(await this.#round(this.#writer ?? (await this.#open()))))
         return backoffMs(this.#quickGaps - 1, CHUNK_EVERY_MS, GAP_PAUSE_MAX_MS);
       if (this.#failures > 0) this.#env.log.write('info', 'change log is written again', {});
@@ -362,8 +358,15 @@ class Follower implements LogFollower {
     if (writer.stored === before) return;
     this.#flushedMs = this.#env.clock.monotonicMs();
     this.#source.stored(writer.stored);
+    // A round may last long, and a stop may begin in the middle of it, so the check also precedes each new checkpoint.
+    if (this.#store.sealing !== undefined) await this.#keepKeyFiles(this.#store.sealing);
     this.#storedMs = writer.coveredMs;
     this.#publish();
+  }
+
+  #keepKeyFiles(sealing: TargetSealing): Promise<void> {
+    const isForced = this.#stopping !== undefined || this.#failures > 0;
+    return sealing.keepKeyFiles(isForced, this.#abort.signal);
   }
 
   /** Continues the newest chain if it belongs to the source and the source still has its changes. Otherwise it begins a chain. */

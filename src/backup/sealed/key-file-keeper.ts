@@ -14,7 +14,7 @@ import {
 } from '../../base/crypto/key-file.js';
 import type { NameCipher } from '../../base/crypto/sealed-name.js';
 import type { Env } from '../../base/env.js';
-import { hasCode } from '../../base/errors.js';
+import { NokvError } from '../../base/errors.js';
 import { BACKUPS_NAME, KEY_NAME, SEALED_NAME } from '../../base/files/marker-names.js';
 import type { ObjectStore, StoredObject, TargetLock } from '../../base/object-store.js';
 
@@ -87,7 +87,9 @@ export class KeyFileKeeper {
     if (lost.length > 0 && (await this.#hasData(store, signal))) {
       await this.#putBack(store, signal).catch((error: unknown) => {
         // One copy suffices until the next check.
-        if (!hasOwn || !hasCode(error, 'NOKV_LOCKED')) throw error;
+        if (!hasOwn || !(error instanceof NokvError) || signal?.aborted === true) throw error;
+        const fields = { target: store.location, message: error.message };
+        this.#env.log.write('warn', 'key file not repaired', fields);
       });
     }
     this.#checkedMs = this.#env.clock.monotonicMs();

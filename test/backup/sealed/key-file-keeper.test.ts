@@ -1,10 +1,13 @@
 /** A writer that holds the data key of a target puts back its lost key files. */
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { changeKeyWith } from '../../../src/backup/change-key.js';
 import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
 import { neededKeysOf } from '../../../src/backup/sealed/needed-keys.js';
+import { DirectoryStore } from '../../../src/backup/target/directory-store.js';
+import { ForwardingStore } from '../../../src/backup/target/forwarding-store.js';
 import { claimTarget, openTarget } from '../../../src/backup/target/target.js';
 import { KEY_FILES_CHECK_MS } from '../../../src/base/crypto/key-file.js';
+import { IoError } from '../../../src/base/errors.js';
 import { filesBelow } from '../../engine/db-fixture.js';
 import { BACKUPS, envOn, openOn } from '../backup-fixture.js';
 import { drive, pass } from '../log/log-fixture.js';
@@ -47,6 +50,35 @@ describe('a follower', () => {
     lose();
     await close();
     expect(contents()).toEqual(before);
+  });
+
+  it('checks them when it is stopped in the middle of a round, as is usual with S3', async () => {
+    using _paced = vi
+      .spyOn(ForwardingStore.prototype, 'rewriteIntervalMs', 'get')
+      .mockReturnValue(1000);
+    const { env, follower, lose, contents, close } = await followed();
+    const before = contents();
+    const waiting = follower.checkpoint();
+    await pass(env.clock, 100);
+    lose();
+    await Promise.all([close(), waiting]);
+    expect(contents()).toEqual(before);
+  });
+
+  it('goes on if one copy cannot be written, because the other suffices', async () => {
+    const { env, follower, close } = await followed();
+    env.fs.remove(`${BACKUPS}/NOKV-KEY`);
+    const put = Reflect.get(DirectoryStore.prototype, 'put');
+    using _denied = vi.spyOn(DirectoryStore.prototype, 'put').mockImplementation(function (
+      this: DirectoryStore,
+      ...args
+    ) {
+      if (args[0] !== 'NOKV-KEY') return put.apply(this, args);
+      return Promise.reject(new IoError({ op: 'put', path: args[0], errno: 'EACCES' }));
+    });
+    await pass(env.clock, 2 * CHECK_MS);
+    expect(follower.stats().errors).toBe(0);
+    await close();
   });
 
   it('reports no checkpoint while another process has the lock of the target', async () => {
