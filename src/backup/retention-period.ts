@@ -1,8 +1,9 @@
 /**
  * Retention by age: which full backups a restore to any time of a period needs, apart from the bases that only the change log can name.
  *
- * The period ends at the clock or at the newest intact backup, whichever is earlier. A clock that is ahead therefore removes nothing more,
- * and neither does a prune that goes on after the backups have stopped. Each database has a period of its own, as it has its own count.
+ * The period ends at the clock or at the newest intact backup, whichever is earlier. A prune that goes on after the backups have stopped
+ * therefore removes nothing more. Neither does a clock that is ahead, unless it has dated the newest backup too. Each database has a period
+ * of its own, as it has its own count.
  */
 import type { Catalog } from './catalog.js';
 import { idsBySource } from './lineage.js';
