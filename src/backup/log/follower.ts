@@ -59,6 +59,11 @@ export interface FollowerOptions {
   readonly keepsAlive?: boolean | undefined;
   /** If true, the follower also starts while the target is down, full or slow, for a server that must not depend on its backups. */
   readonly outlastsOutage?: boolean | undefined;
+  /**
+   * Writes the users of a workdir again, so that the log records them. The follower calls it before it continues a chain whose last
+   * chunk does not report the users (logged-users.ts). It never rejects.
+   */
+  readonly rewriteUsers?: (() => Promise<void>) | undefined;
   /** The origin file in the workdir of a database (origin.ts). Undefined for a cluster. */
   readonly originNote?: OriginNote | undefined;
   /** Called with the wall time of the newest state that the target can restore, whenever the follower has confirmed one. */
@@ -415,6 +420,9 @@ class Follower implements LogFollower {
       if (chain?.tip === undefined || chain.endReason !== undefined) return undefined;
       if (!isSameSource(chain.source, this.#source.identity)) return undefined;
       await mustNotEndEarly(chain, chain.tip);
+      const { rewriteUsers } = this.#options;
+      if (rewriteUsers !== undefined && (await chain.read(chain.tip)).header.reportsUsers !== true)
+        await rewriteUsers();
       writer = await ChainWriter.resume(this.#writerParts(), chain, chain.tip);
     } catch (error) {
       if (!(error instanceof CorruptionError) && !hasCode(error, 'NOKV_HISTORY_GONE')) throw error;

@@ -30,6 +30,11 @@ export class WorkdirUsers implements UserStore {
     return changed;
   }
 
+  /** Stores the users again without changing them, unless the workdir has never had any. */
+  rewrite(): Promise<void> {
+    return this.change((catalog) => (catalog === EMPTY_CATALOG ? catalog : { ...catalog }));
+  }
+
   async #apply(edit: UserEdit): Promise<void> {
     const after = await edit(this.catalog);
     if (after === this.catalog) return;

@@ -65,13 +65,18 @@ export async function openDatabaseStore(
 ): Promise<RedisStore> {
   const db = await openAlone(env, workdir, options);
   try {
+    const users = new WorkdirUsers(db);
     if (backup !== undefined) {
       // The follower starts before the backend, because the times of earlier writes would be unknown.
       const { followBackup } = await import('../../backup/log/follow-database.js');
       const { target, ...rest } = backup;
-      await followBackup(db.parts, target, rest, true);
+      const rewriteUsers = (): Promise<void> =>
+        users.rewrite().catch((error: unknown) => {
+          const message = 'change log may lack the users; take a full backup';
+          env.log.write('warn', message, { error: String(error) });
+        });
+      await followBackup(db.parts, target, rest, { outlastsOutage: true, rewriteUsers });
     }
-    const users = new WorkdirUsers(db);
     const backend = await openEmbeddedBackend(env, db);
     return {
       backend,

@@ -1,6 +1,7 @@
 /** The users of a workdir in the change log. */
 import { describe, expect, it } from 'vitest';
 import { openBytes } from '../../../src/api/open-bytes.js';
+import { EMPTY_CATALOG } from '../../../src/auth/catalog.js';
 import { CATALOG_KEY } from '../../../src/auth/catalog-key.js';
 import { backupToStore } from '../../../src/backup/create-backup.js';
 import type { ChangeBatch } from '../../../src/backup/log/change-source.js';
@@ -14,12 +15,14 @@ import { openTarget } from '../../../src/backup/target/target.js';
 import { verifyWith } from '../../../src/backup/verify-backups.js';
 import { MIB } from '../../../src/base/limits.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import { WorkdirUsers } from '../../../src/node/access/workdir-users.js';
+import { openDatabaseStore } from '../../../src/node/redis/redis-store.js';
 import { SYSTEM_FAMILY } from '../../../src/requests/families.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { createDbEnv, TINY } from '../../engine/db-fixture.js';
 import { LocalMachine } from '../../members/local-machine.js';
 import { BACKUPS } from '../backup-fixture.js';
-import { drive } from './log-fixture.js';
+import { drive, pass } from './log-fixture.js';
 
 const SYSTEM = { columnFamily: SYSTEM_FAMILY };
 
@@ -38,7 +41,7 @@ async function followed(change = (batch: ChangeBatch): ChangeBatch => batch) {
   const follower = await startFollower(env, store, new ChangedSource(db.parts, backUp), {});
   const checkpoint = (): Promise<number> => drive(env.clock, follower.checkpoint());
   await checkpoint();
-  return { env, db, store, checkpoint, backUp };
+  return { env, db, store, follower, checkpoint, backUp };
 }
 
 async function usersAt(fs: MemFs, at: number | 'latest'): Promise<string | undefined> {
@@ -87,6 +90,39 @@ describe('a restore', () => {
     }
     expect(families).toEqual([FAMILY_DEFAULT, FAMILY_DEFAULT]);
   });
+});
+
+it('a gateway adds its users once to a log that has not recorded them', async () => {
+  const asOlderRelease = (batch: ChangeBatch) => ({
+    ...batch,
+    transactions: [],
+    reportsUsers: false,
+  });
+  const { env, db, store, follower, checkpoint } = await followed(asOlderRelease);
+  await db.del(CATALOG_KEY, SYSTEM);
+  await new WorkdirUsers(db).change(() => ({
+    ...EMPTY_CATALOG,
+    revision: 1,
+    change: 'a password',
+  }));
+  await checkpoint();
+  await drive(env.clock, follower.stop());
+  await drive(env.clock, db.close());
+  const { clock } = env;
+  for (const seed of [4, 5]) {
+    const restarted = createDbEnv(seed, env.fs, { clock });
+    const gateway = await drive(
+      clock,
+      openDatabaseStore(restarted, '/db', TINY, { target: BACKUPS }),
+    );
+    await pass(clock, 2000);
+    await drive(clock, gateway.close());
+  }
+  expect(await usersAt(env.fs, 'latest')).toContain('a password');
+  const plan = await planRestoreAt(store, 'latest');
+  const logged = [];
+  for await (const changes of plan.changes({ includesUsers: true })) logged.push(...changes);
+  expect([plan.backupId, logged.length]).toEqual([1, 1]);
 });
 
 it('counts the users towards the size of a chunk', async () => {
