@@ -4,10 +4,11 @@
  * earlier releases read and prune it like any other chain. In all other cases, the follower begins a chain with a new full backup.
  */
 import type { ObjectStore } from '../../base/object-store.js';
-import { backupsOf, type FullBackup, readFullBackups } from '../log/bases.js';
-import { type Chain, chainIds } from '../log/chain.js';
+import { backupsOf, type FullBackup, preferredBases, readFullBackups } from '../log/bases.js';
+import type { Chain } from '../log/chain.js';
 import type { LogPoint, SourceIdentity } from '../log/change-source.js';
-import type { Continuation } from './origin.js';
+import { isOfRestore } from './fork-point.js';
+import type { Origin } from './origin.js';
 
 export interface ResumedChain {
   readonly store: ObjectStore;
@@ -25,9 +26,10 @@ export interface ResumedChain {
  */
 export async function restoredPointOf(
   { store, signal, source, chain, tip }: ResumedChain,
-  continuation: Continuation | undefined,
+  note: Origin | undefined,
 ): Promise<LogPoint | undefined> {
-  if (continuation === undefined) return undefined;
+  const { continuation, verified } = note ?? {};
+  if (continuation === undefined || verified?.target !== store.location) return undefined;
   const { from, sequence, position } = continuation;
   const isSameTip =
     from.chain === chain.id && from.sequence === tip.sequence && from.position === tip.position;
@@ -38,26 +40,21 @@ export async function restoredPointOf(
   const isBeyond = (one: FullBackup): boolean =>
     one.sequence > tip.sequence && one.id > (chain.baseId ?? 0);
   if (backupsOf(chain, backups).some(isBeyond)) return undefined;
+  // Later restores start from the preferred base. If the operator has avoided that base, it may be corrupt, and a new one must follow.
+  const [base] = await preferredBases(chain, backups.toReversed());
+  if (base?.backup.id !== verified.id) return undefined;
   return { checkpointMs: tip.checkpointMs, sequence, position };
 }
 
 /**
  * True if a chain awaits its first base, and its database was restored from this target. That restore has verified every file which the
  * base can share, so the base need not read them again. No write can be restored until the base exists.
- * @throws (rejects) the errors of the store
  */
-export async function sharesVerifiedFiles(
+export function sharesVerifiedFiles(
   store: ObjectStore,
   { origin, baseId }: Chain,
-  backups: readonly FullBackup[],
-  signal: AbortSignal,
-): Promise<boolean> {
-  const point = origin?.forkPoint;
-  if (baseId !== undefined) return false;
-  if (point?.kind === 'time') return (await chainIds(store, signal)).includes(point.chain);
-  if (point?.kind !== 'backup') return false;
-  return backups.some(
-    ({ createdMs, sequence }) =>
-      createdMs === point.backup.createdMs && sequence === point.sequence,
-  );
+  note: Origin | undefined,
+): boolean {
+  const isFirstBase = baseId === undefined && isOfRestore(origin?.forkPoint);
+  return isFirstBase && note?.verified?.target === store.location;
 }

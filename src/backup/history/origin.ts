@@ -45,6 +45,13 @@ export interface Continuation {
   readonly position: string;
 }
 
+/** The full backup whose files a restore has read and verified. */
+export interface VerifiedBackup {
+  /** The location of the target. A mirror of a target has the same objects, but the restore says nothing about their state. */
+  readonly target: string;
+  readonly id: number;
+}
+
 /** The content of a workdir's note. */
 export interface Origin {
   /** The ids of the other sources from which a repair or a restore has made this one, oldest first. */
@@ -54,6 +61,8 @@ export interface Origin {
   readonly earlier?: readonly ForkPoint[] | undefined;
   /** Set if the database was restored to the end of a chain (continuation.ts). */
   readonly continuation?: Continuation | undefined;
+  /** Set if the database was restored. */
+  readonly verified?: VerifiedBackup | undefined;
 }
 
 /** What a chain records about the history before it. The fields stay valid when a prune removes earlier chains. */
@@ -115,6 +124,11 @@ function decodeContinuation(json: unknown): Continuation | undefined {
   return own && from && chain !== undefined ? { from: { chain, ...from }, ...own } : undefined;
 }
 
+function decodeVerified(json: unknown): VerifiedBackup | undefined {
+  const { target, id }: JsonObject = isJsonObject(json) ? json : {};
+  return typeof target === 'string' && typeof id === 'number' ? { target, id } : undefined;
+}
+
 function readNote(fs: Fs, directory: string): JsonObject | undefined {
   try {
     return readObjectFile(fs, fs.join(directory, ORIGIN_NAME));
@@ -167,6 +181,7 @@ export class OriginNote {
       forkPoint: decodeForkPoint(departure),
       earlier: Array.isArray(earlier) ? earlier.flatMap((one) => decodeForkPoint(one) ?? []) : [],
       continuation: decodeContinuation(fields['continuation']),
+      verified: decodeVerified(fields['verified']),
     };
   }
 
@@ -180,13 +195,14 @@ export class OriginNote {
     yield* this.#writeSteps(origin);
   }
 
-  *#writeSteps({ ancestors, forkPoint, earlier, continuation }: Origin): SyncSteps {
+  *#writeSteps({ ancestors, forkPoint, earlier, continuation, verified }: Origin): SyncSteps {
     const text = jsonLine({
       database: this.#database,
       ancestors,
       departure: encodeForkPoint(forkPoint),
       earlier: earlier?.map(encodeForkPoint),
       continuation,
+      verified,
     });
     yield* replaceTextSteps(this.#fs, this.#directory, ORIGIN_NAME, text);
   }

@@ -8,6 +8,7 @@ import { CorruptionError, NokvError } from '../../base/errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { Backoff, backoffMs } from '../../base/time/backoff.js';
 import { sharesVerifiedFiles } from '../history/continuation.js';
+import type { OriginNote } from '../history/origin.js';
 import { backupIds, locationOf } from '../target/target.js';
 import { type FullBackup, preferredBases, readFullBackups } from './bases.js';
 import { Chain } from './chain.js';
@@ -27,6 +28,8 @@ export interface KeeperHost {
   readonly store: ObjectStore;
   readonly signal: AbortSignal;
   readonly fullBackupEveryMs: number;
+  /** Undefined for a cluster. */
+  readonly originNote: OriginNote | undefined;
   /** The chain that is being written, or undefined after a gap. */
   chain(): string | undefined;
   /** Takes a full backup, and resolves when the log has passed it. `isVerified` is that of `ChangeSource.fullBackup`. */
@@ -145,7 +148,7 @@ export class BaseKeeper {
     const { backups } = await readFullBackups(store, signal);
     const base = (await preferredBases(chain, backups.toReversed(), span.from))[0]?.backup;
     if (base === undefined)
-      this.#isVerified = await sharesVerifiedFiles(store, chain, backups, signal);
+      this.#isVerified = sharesVerifiedFiles(store, chain, this.#host.originNote?.read());
     else if (chain.baseId === undefined)
       await store.put(baseName(id, base.id), new Uint8Array(0), signal);
     return base;

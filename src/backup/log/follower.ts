@@ -159,6 +159,7 @@ class Follower implements LogFollower {
       store,
       signal: this.#abort.signal,
       fullBackupEveryMs: options.fullBackupEveryMs ?? Infinity,
+      originNote: options.originNote,
       chain: () => this.#chain,
       fullBackup: (isVerified) => this.#fullBackup(isVerified),
       onChecked: () => this.#publish(),
@@ -431,8 +432,8 @@ class Follower implements LogFollower {
   async #resumeSource(chain: Chain, writer: ChainWriter): Promise<void> {
     const { signal } = this.#abort;
     const [store, source, tip] = [this.#store, this.#source.identity, writer.stored];
-    const continuation = this.#options.originNote?.read()?.continuation;
-    const restored = await restoredPointOf({ store, signal, source, chain, tip }, continuation);
+    const note = this.#options.originNote?.read();
+    const restored = await restoredPointOf({ store, signal, source, chain, tip }, note);
     await this.#source.resume(restored ?? tip, signal);
     if (restored === undefined) return;
     // The original may have had later writes that were never logged, so the log must not claim a state for the time in between.

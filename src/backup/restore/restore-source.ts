@@ -89,11 +89,12 @@ async function warningOf(
 }
 
 /** Returns the origin of the database that a restore builds. That of a cluster's backup gets a new identity. */
-export function originOf({ backup, log }: RestoreSource): Origin {
+export function originOf({ store, backup, log }: RestoreSource): Origin {
   const base = fullBackupOf(backup);
   if (base.source.kind === 'cluster') return { ancestors: [base.source.id] };
-  if (log === undefined) return { ancestors: [], forkPoint: forkPointOfBackup(base) };
-  return { ancestors: [], forkPoint: { kind: 'time', chain: log.chain.id, atMs: log.timeMs } };
+  const common = { ancestors: [], verified: { target: store.location, id: base.id } };
+  if (log === undefined) return { ...common, forkPoint: forkPointOfBackup(base) };
+  return { ...common, forkPoint: { kind: 'time', chain: log.chain.id, atMs: log.timeMs } };
 }
 
 /** Returns the backup with this id, or else the newest. */
