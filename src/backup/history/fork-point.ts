@@ -33,6 +33,8 @@ interface BackupFork {
   readonly chain: string | undefined;
   readonly sequence: number;
   readonly backup: { readonly createdMs: number; readonly run: string | undefined };
+  /** Where the backed-up database had left the log, if it had no follower. Releases up to 0.9.0 do not record it. */
+  readonly left?: FollowerFork | undefined;
 }
 
 export type FollowerFork = FollowingFork | StoppedFork;
@@ -47,7 +49,7 @@ export function isOfRestore(point: ForkPoint | undefined): point is RestoreFork 
 export function encodeForkPoint(point: ForkPoint | undefined): object | undefined {
   if (point === undefined) return undefined;
   const { kind: _, ...fields } = point;
-  return fields;
+  return point.kind === 'backup' ? { ...fields, left: encodeForkPoint(point.left) } : fields;
 }
 
 /** Returns undefined if the stored form is absent or malformed. */
@@ -58,7 +60,8 @@ export function decodeForkPoint(json: unknown): ForkPoint | undefined {
   const { createdMs, run }: JsonObject = isJsonObject(json['backup']) ? json['backup'] : {};
   if (typeof createdMs === 'number' && typeof sequence === 'number') {
     const backup = { createdMs, run: typeof run === 'string' ? run : undefined };
-    return { kind: 'backup', chain, sequence, backup };
+    const left = decodeForkPoint(json['left']);
+    return { kind: 'backup', chain, sequence, backup, left: isOfRestore(left) ? undefined : left };
   }
   if (chain === undefined) return undefined;
   if (typeof atMs === 'number') return { kind: 'time', chain, atMs };

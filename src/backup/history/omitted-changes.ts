@@ -94,8 +94,13 @@ async function forksFrom(
 async function lacksEndOf({ forkPoint, sequence }: ForkedState, chain: Chain): Promise<boolean> {
   if (forkPoint?.kind === 'time')
     return (await lastChangeOf(chain, 0, forkPoint.atMs)) !== undefined;
-  if (forkPoint?.kind === 'backup')
-    return (await lastChangeOf(chain, Math.min(forkPoint.sequence, sequence))) !== undefined;
+  if (forkPoint?.kind === 'backup') {
+    const { left } = forkPoint;
+    const own = Math.min(forkPoint.sequence, sequence);
+    if ((await lastChangeOf(chain, own)) !== undefined) return true;
+    // A restored copy may have continued the chain with sequence numbers that the backed-up database has used for other writes.
+    return left?.chain === chain.id && lacksEndOfFollowed(left, own, chain);
+  }
   // The timestamps of a cluster go on after a return to an older copy, so only its follower can have noticed that.
   if (chain.source.kind === 'cluster')
     return (

@@ -91,7 +91,13 @@ export function fullBackupOf(entry: Exclude<CatalogEntry, { kind: 'unreadable' }
 /** Returns where a database leaves the log if it is restored from a full backup alone. */
 export function forkPointOfBackup({ forkPoint, sequence, createdMs, run }: FullBackup): ForkPoint {
   if (isOfRestore(forkPoint)) return forkPoint;
-  return { kind: 'backup', chain: forkPoint?.chain, sequence, backup: { createdMs, run } };
+  return {
+    kind: 'backup',
+    chain: forkPoint?.chain,
+    sequence,
+    backup: { createdMs, run },
+    left: forkPoint,
+  };
 }
 
 export function isSameSource(a: FullBackup['source'], b: FullBackup['source']): boolean {
