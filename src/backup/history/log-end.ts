@@ -31,8 +31,9 @@ export async function logEndAt(
   const { tip, source, endReason } = chain;
   if (source.kind !== 'database' || tip === undefined || endReason !== undefined) return undefined;
   if (tip.end.sequence !== last.end.sequence) return undefined;
-  const point = (await chain.readIfIntact(tip))?.header.point;
-  if (point === undefined) return undefined;
+  const { point, notesRun } = (await chain.readIfIntact(tip))?.header ?? {};
+  // If the killed original comes back, only the run in its note shows that it lacks the later changes of the chain (omitted-changes.ts).
+  if (point === undefined || notesRun !== true) return undefined;
   const { sequence, position, checkpointMs } = point;
   const cutOff: RowChange[] = [];
   let [bytes, isOnPath] = [0, false];

@@ -273,7 +273,9 @@ export class ChainWriter {
       unknown: this.#unknown,
       workdirFormat: this.#parts.workdirFormat?.(),
       reportsNonces: this.#parts.reportsNonces,
-      ...(this.#parts.run === NO_RUN ? {} : { isGapChecked: true, isCommitted: true }),
+      ...(this.#parts.run === NO_RUN
+        ? {}
+        : { isGapChecked: true, isCommitted: true, notesRun: true }),
     };
   }
 

@@ -53,6 +53,8 @@ export interface ChunkHeader {
   readonly isGapChecked?: boolean | undefined;
   /** True in the log of a database, unless a release wrote the chunk whose follower could log a pending ingest (early-ingests.ts). */
   readonly isCommitted?: boolean | undefined;
+  /** True in the log of a database, unless a release wrote the chunk whose follower does not note its run in the workdir's origin file. */
+  readonly notesRun?: boolean | undefined;
 }
 
 /** A chunk, as its name describes it. */
