@@ -1,8 +1,11 @@
 /** A database that was restored to the end of a log continues that log. After any other restore, its first backup reads no shared file. */
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../../src/api/open.js';
+import { notedDatabase, OriginNote } from '../../../src/backup/history/origin.js';
 import { describeWith } from '../../../src/backup/list-backups.js';
 import { chainIds } from '../../../src/backup/log/chain.js';
+import { decodeChunk, encodeChunk } from '../../../src/backup/log/chunk.js';
+import { headName } from '../../../src/backup/log/layout.js';
 import { removeDirectorySteps } from '../../../src/backup/restore/restore-directory.js';
 import { type RestoreOptions, restoreWith } from '../../../src/backup/restore/restore-workdir.js';
 import { openTarget } from '../../../src/backup/target/target.js';
@@ -10,6 +13,7 @@ import { verifyWith } from '../../../src/backup/verify-backups.js';
 import { runBlocking } from '../../../src/base/files/sync-steps.js';
 import { SYSTEM_FAMILY } from '../../../src/requests/families.js';
 import { text, TINY } from '../../engine/db-fixture.js';
+import { createFile } from '../../files.js';
 import { drive } from '../log/log-fixture.js';
 import { DAY_MS, LATEST, Site, TARGET } from './site-fixture.js';
 
@@ -51,6 +55,31 @@ async function killWhileBusy(
   clock.advance(5000);
   await write(db);
   while (chunks() === before) await clock.run(0);
+}
+
+function replaceFile({ env }: Site, path: string, bytes: Uint8Array): void {
+  env.fs.remove(path);
+  createFile(env.fs, path, bytes);
+}
+
+function corruptFiles(site: Site, intact: readonly string[] = []): void {
+  const { fs } = site.env;
+  for (const name of fs.list(`${TARGET}/files`).filter((one) => !intact.includes(one))) {
+    const path = `${TARGET}/files/${name}`;
+    const bytes = fs.readFile(path).map((byte, i) => (i === 10 ? byte ^ 1 : byte));
+    replaceFile(site, path, bytes);
+  }
+}
+
+/** Kills the program of /db, and removes from its note and from the head of its chain what release 0.9.0 does not write. */
+async function asOfEarlierRelease(site: Site): Promise<void> {
+  const { fs } = site.nextProcess();
+  const [chain = ''] = await chainIds(await openTarget(site.env, TARGET), undefined);
+  const note = new OriginNote(fs, '/db', notedDatabase(fs, '/db') ?? '');
+  await note.write({ ancestors: [], forkPoint: { kind: 'following', chain } });
+  const path = `${TARGET}/${headName(chain)}`;
+  const { header } = decodeChunk(fs.readFile(path), path);
+  replaceFile(site, path, encodeChunk({ ...header, notesRun: undefined }, new Uint8Array(0)).bytes);
 }
 
 describe('a database that was restored to the end of the log', () => {
@@ -138,6 +167,25 @@ describe('a database that was restored to the end of the log', () => {
     expect(await site.answers(LATEST)).toEqual(['a', 'x']);
   });
 
+  it.each(['closed', 'killed'])(
+    'is named by a warning about a full backup of the %s original, which has written more',
+    async (end) => {
+      const site = new Site();
+      const { put, follow, close } = await site.open('/db');
+      const checkpoint = await follow();
+      await put('a');
+      await checkpoint();
+      if (end === 'closed') await close();
+      await site.restore(LATEST, '/copy');
+      await site.run('/copy', 'x');
+      await site.backUp('/db', ...Array<string>(9).fill('b'));
+      expect(await site.answers({})).toEqual(['a b', 'a x']);
+      await redeploy(site, { id: 2 });
+      await site.run('/db', 'c');
+      expect(await site.answers(LATEST)).toEqual(['a b c', 'a x']);
+    },
+  );
+
   it('is refused by no later restore if its own restore was interrupted', async () => {
     const site = new Site();
     await site.run('/db', 'a');
@@ -159,6 +207,49 @@ describe('a restored database begins a new log', () => {
     expect(await countsOf(site)).toEqual({ chains: 2, backups: 2 });
     expect(await site.answers(LATEST)).toEqual(['changed deleted later']);
   });
+
+  it('if release 0.9.0 has written the end of the log, so that a warning follows if the killed original comes back', async () => {
+    const site = new Site();
+    const { put, follow } = await site.open('/db');
+    await follow();
+    await put('a', 'a', 'a', 'a', 'a');
+    await asOfEarlierRelease(site);
+    await site.restore(LATEST, '/copy');
+    await site.run('/copy', 'x');
+    await site.run('/db');
+    expect(await site.answers(LATEST)).toEqual(['a', 'x']);
+  });
+
+  it('if its restore has avoided the newest full backup, which is corrupt', async () => {
+    const site = new Site();
+    await site.run('/db', 'a');
+    const intact = site.env.fs.list(`${TARGET}/files`);
+    const { db, put, follow, close } = await site.open('/db');
+    await follow();
+    await put('b');
+    await db.backup(TARGET, { link: false });
+    await close();
+    corruptFiles(site, intact);
+    await redeploy(site, { id: 1, ...LATEST });
+    await site.run('/db', 'c');
+    expect((await site.restore(LATEST)).keys).toBe('a b c');
+  });
+
+  it.each<RestoreOptions>([LATEST, { id: 1 }])(
+    'if it was restored from a mirror of the target, whose own files are corrupt: %o',
+    async (options) => {
+      const site = new Site();
+      const { put, follow, close } = await site.open('/db');
+      await put('a');
+      await follow();
+      await close();
+      site.copy(TARGET, '/mirror');
+      corruptFiles(site);
+      await restoreWith(site.nextProcess(), '/mirror', '/copy', options, TINY);
+      await site.run('/copy', 'b');
+      expect((await site.restore(LATEST)).keys).toBe('a b');
+    },
+  );
 
   it('if another copy has continued the log first', async () => {
     const site = new Site();
