@@ -58,6 +58,8 @@ export interface ChunkHeader {
   readonly users?: readonly UsersEntry[] | undefined;
   /** True if `users` lacks no change since the preceding chunk. Releases up to 0.9.0 do not log the users. */
   readonly reportsUsers?: boolean | undefined;
+  /** True in the log of a database, unless a release wrote the chunk whose follower does not note its run in the workdir's origin file. */
+  readonly notesRun?: boolean | undefined;
 }
 
 /** A chunk, as its name describes it. */
