@@ -13,7 +13,7 @@ import {
   LEGACY_RECORD,
   mergeRecords,
 } from '../../rpc/messages/cluster-record.js';
-import { withEncryptionRule } from '../../rpc/messages/key-rule.js';
+import { encryptionRuleOf, withEncryptionRule } from '../../rpc/messages/key-rule.js';
 import { HISTORY_MS_MAX, HISTORY_MS_MIN } from '../../rpc/messages/history-window.js';
 import type { RestoreState } from '../../rpc/messages/restore-state.js';
 import type { NodeStatus, StoreAddress } from '../../rpc/messages/status.js';
@@ -144,7 +144,8 @@ export async function setHistory(
 }
 
 /**
- * Lifts the encryption rule, or with `unset` lets the stores derive it from their keys again. A majority of the stores must answer.
+ * Lifts the encryption rule, or with `unset` lets the stores derive a lifted rule from their keys again. A rule that is in force stays,
+ * because the stores cannot derive `all` while one of them is down. A majority of the stores must answer.
  * @throws NokvError NOKV_REFUSED without that majority, or below cluster version 4
  */
 export async function setEncryptionRule(
@@ -154,7 +155,9 @@ export async function setEncryptionRule(
   const what = 'change the encryption rule';
   const before = await readForChange(what, session, CLUSTER_VERSION_OF_PROTOCOL_8);
   const revision = (before.record.encryption?.revision ?? 0) + 1;
-  return write(what, before, withEncryptionRule(before.record, rule, revision), session);
+  const present = encryptionRuleOf(before.record);
+  const next = rule === 'unset' && present !== 'lifted' ? present : rule;
+  return write(what, before, withEncryptionRule(before.record, next, revision), session);
 }
 
 /** Stores the state of a restore, and returns the settings afterwards. A later state of another process wins. @throws as `write` */

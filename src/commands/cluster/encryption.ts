@@ -14,7 +14,7 @@ export default class ClusterEncryption extends InspectingCommand<typeof ClusterE
   static override summary = 'Show, lift or enforce the rule that keeps a cluster encrypted.';
   static override description =
     'Once a store has had a key, a backup needs a key or "none". Once every store has had one, so does a new store. "lift" ends both ' +
-    'checks, and "enforce" starts them again from the keys that the stores have now. The rule needs cluster version 4. See ' +
+    'checks, and a later "enforce" starts them again from the keys that the stores have now. The rule needs cluster version 4. See ' +
     'docs/operations/encryption.md.';
   static override examples = [
     '<%= config.bin %> cluster encryption --cluster 127.0.0.1:20170',

@@ -77,6 +77,17 @@ describe('an encrypted cluster', () => {
     expect([failureOf(cluster, 3), rulesOf(cluster)]).toEqual(['', ['all']]);
   });
 
+  it('keeps the rule if it is enforced again while a store is down', async () => {
+    const cluster = await start(true);
+    await untilRule(cluster, 'all');
+    cluster.kill(3);
+    const { record } = await cluster.settled(cluster.admin().setEncryptionRule('unset'));
+    expect(encryptionRuleOf(record)).toBe('all');
+    await replaceDisk(cluster, 3, false);
+    await cluster.pass(30_000);
+    expect(failureOf(cluster, 3)).toBe('Cannot join without a key: the cluster is encrypted');
+  });
+
   it('remembers the rule across a restart of all nodes, and also that it was lifted', async () => {
     const cluster = await start(true);
     const restartAll = async (): Promise<void> => {
