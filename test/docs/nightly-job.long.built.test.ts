@@ -69,7 +69,7 @@ it('reports a lag, and previews a prune', async () => {
     stderr: expect.stringContaining('but --max-lag is 1ms'),
   });
   const { stdout } = await backup('verify', ...from, '--max-lag', '1h', '--json');
-  expect(JSON.parse(stdout).data).toMatchObject({ is_sound: true, lag: { is_recent: true } });
+  expect(JSON.parse(stdout)).toMatchObject({ data: { is_sound: true, lag: { is_recent: true } } });
   expect((await backup('prune', ...from)).status).toBe(2);
   expect((await backup('prune', ...from, '--keep', '1', '--dry-run')).stdout).toMatch(
     /^would remove 1 backup, .*; 1 would be left\nids: 1\n$/,

@@ -35,6 +35,8 @@ export async function restoredPointOf(
     from.chain === chain.id && from.sequence === tip.sequence && from.position === tip.position;
   // The chain's object tells a restore whether the rows need a key.
   if (!isSameTip || source.encrypted !== chain.source.encrypted) return undefined;
+  // A prune counts the backups of each path by themselves, so those of the earlier path would keep the whole chain for ever.
+  if (source.name !== chain.source.name) return undefined;
   // A backup beyond the end of the log has writes that the database lacks. Only a new chain lets later restores report that.
   const { backups } = await readFullBackups(store, signal);
   const isBeyond = (one: FullBackup): boolean =>

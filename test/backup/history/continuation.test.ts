@@ -23,6 +23,16 @@ async function redeploy(site: Site, options: RestoreOptions = LATEST) {
   return site.restore(options, '/db');
 }
 
+/** Lets a restored copy follow the target at the same path, as on another machine. Afterwards /db is the original again. */
+async function runCopyElsewhere(site: Site, key: string): Promise<void> {
+  site.nextProcess();
+  site.copy('/db', '/original');
+  await redeploy(site);
+  await site.run('/db', key);
+  runBlocking(removeDirectorySteps(site.nextProcess().fs, '/db'));
+  site.copy('/original', '/db');
+}
+
 async function countsOf(site: Site): Promise<{ chains: number; backups: number }> {
   const chains = await chainIds(await openTarget(site.env, TARGET), undefined);
   return { chains: chains.length, backups: (await describeWith(site.env, TARGET)).backups.length };
@@ -161,8 +171,7 @@ describe('a database that was restored to the end of the log', () => {
     const { put, follow } = await site.open('/db');
     await follow();
     await put('a', 'a', 'a', 'a', 'a');
-    await site.restore(LATEST, '/copy');
-    await site.run('/copy', 'x');
+    await runCopyElsewhere(site, 'x');
     await site.run('/db');
     expect(await site.answers(LATEST)).toEqual(['a', 'x']);
   });
@@ -176,8 +185,7 @@ describe('a database that was restored to the end of the log', () => {
       await put('a');
       await checkpoint();
       if (end === 'closed') await close();
-      await site.restore(LATEST, '/copy');
-      await site.run('/copy', 'x');
+      await runCopyElsewhere(site, 'x');
       await site.backUp('/db', ...Array<string>(9).fill('b'));
       expect(await site.answers({})).toEqual(['a b', 'a x']);
       await redeploy(site, { id: 2 });
@@ -185,6 +193,15 @@ describe('a database that was restored to the end of the log', () => {
       expect(await site.answers(LATEST)).toEqual(['a b c', 'a x']);
     },
   );
+
+  it('begins a new chain at another path, so that the backups of the old path do not keep its log', async () => {
+    const site = new Site();
+    await site.run('/db', 'a');
+    await site.restore(LATEST, '/moved');
+    await site.run('/moved', 'b');
+    expect(await countsOf(site)).toEqual({ chains: 2, backups: 2 });
+    expect(await site.answers(LATEST)).toEqual(['a b']);
+  });
 
   it('is refused by no later restore if its own restore was interrupted', async () => {
     const site = new Site();
@@ -214,8 +231,7 @@ describe('a restored database begins a new log', () => {
     await follow();
     await put('a', 'a', 'a', 'a', 'a');
     await asOfEarlierRelease(site);
-    await site.restore(LATEST, '/copy');
-    await site.run('/copy', 'x');
+    await runCopyElsewhere(site, 'x');
     await site.run('/db');
     expect(await site.answers(LATEST)).toEqual(['a', 'x']);
   });
@@ -245,8 +261,9 @@ describe('a restored database begins a new log', () => {
       await close();
       site.copy(TARGET, '/mirror');
       corruptFiles(site);
-      await restoreWith(site.nextProcess(), '/mirror', '/copy', options, TINY);
-      await site.run('/copy', 'b');
+      runBlocking(removeDirectorySteps(site.nextProcess().fs, '/db'));
+      await restoreWith(site.nextProcess(), '/mirror', '/db', options, TINY);
+      await site.run('/db', 'b');
       expect((await site.restore(LATEST)).keys).toBe('a b');
     },
   );
