@@ -2,15 +2,20 @@
  * Advances the encryption rule from `backups` to `all` once every store has had a key (rpc/messages/key-rule.ts). It runs on each
  * encrypted store, and sends requests only while the rule is `backups`.
  *
- * The proof needs no PD: the reported regions cover all keys, and each of their stores, and each other store that answers, has reported a
- * key. A store that is down counts only if it has reported one earlier.
+ * The proof is that the reported regions cover all keys, and that each store which the regions, the stores or PD know has reported a key.
+ * A store that is down counts only if it has reported one earlier. If the cluster has a PD, the proof waits for its list of stores.
  */
 import type { Env, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { gapsBetween } from '../../base/key-range.js';
 import { backoffMs } from '../../base/time/backoff.js';
 import type { AdminSession } from '../../client/admin/admin-session.js';
-import { answeredNodes, observedRegions } from '../../client/admin/cluster-status.js';
+import { readSettings } from '../../client/admin/cluster-settings.js';
+import {
+  type AnsweredNode,
+  answeredNodes,
+  observedRegions,
+} from '../../client/admin/cluster-status.js';
 import type { ClusterState } from '../../raftstore/cluster/cluster-state.js';
 import { encryptionRuleOf, withEncryptionRule } from '../../rpc/messages/key-rule.js';
 import { isPdStore } from '../../rpc/pd-region.js';
@@ -88,21 +93,37 @@ export class KeyCensus {
       if (this.#plainAddress !== undefined) return false;
     }
     const { nodes } = await session.clusterStatus();
-    for (const { address, status } of answeredNodes(nodes)) {
-      if (isPdStore(status.storeId)) continue;
-      if (status.isEncrypted === true) this.#withKey.add(status.storeId);
-      else {
-        this.#withKey.delete(status.storeId);
-        this.#plainAddress = address;
-      }
-    }
+    const answered = answeredNodes(nodes);
+    for (const node of answered) this.#count(node);
     const regions = observedRegions(nodes)
       .map(({ best }) => best.status)
       .filter(({ members }) => members.length > 0);
     return (
       this.#plainAddress === undefined &&
       gapsBetween(regions).length === 0 &&
-      regions.every(({ members }) => members.every(({ storeId }) => this.#withKey.has(storeId)))
+      regions.every(({ members }) => members.every(({ storeId }) => this.#withKey.has(storeId))) &&
+      (await this.#haveOthersKeys(session, new Set(answered.map(({ status }) => status.storeId))))
     );
+  }
+
+  /** Checks the known stores that are not in `counted`. Only PD may know a store that has joined and has no replica yet. */
+  async #haveOthersKeys(session: AdminSession, counted: ReadonlySet<number>): Promise<boolean> {
+    const { nodes, pdProblem } = await readSettings(session);
+    const others = nodes.filter(({ storeId }) => !isPdStore(storeId) && !counted.has(storeId));
+    for (const { address, problem } of others) {
+      if (problem !== '') continue;
+      const { status } = await session.call('status', address, WITHOUT_REGIONS);
+      this.#count({ address, status });
+    }
+    return pdProblem === '' && others.every(({ storeId }) => this.#withKey.has(storeId));
+  }
+
+  #count({ address, status }: AnsweredNode): void {
+    if (isPdStore(status.storeId)) return;
+    if (status.isEncrypted === true) this.#withKey.add(status.storeId);
+    else {
+      this.#withKey.delete(status.storeId);
+      this.#plainAddress = address;
+    }
   }
 }

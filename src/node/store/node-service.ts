@@ -39,6 +39,8 @@ export class NodeService implements StoreService, RecordHolder {
   readonly #localViews: LocalViews | undefined;
   /** The new addresses of known stores that have not proved yet that they belong to this cluster, by store id. */
   readonly #unprovenAddresses = new Map<number, string>();
+  /** True once PD has registered this store while the cluster still accepted stores without a key. */
+  #isAdmitted = false;
 
   constructor(
     env: Env,
@@ -87,10 +89,11 @@ export class NodeService implements StoreService, RecordHolder {
 
   /**
    * Stops an empty store of an encrypted cluster that was given neither a key nor `none`. A node sends its record before any Raft message,
-   * so no row arrives first. A store that has replicas already goes on. @throws NokvError NOKV_REFUSED
+   * so no row arrives first. A store that has replicas or was admitted earlier goes on. @throws NokvError NOKV_REFUSED
    */
   #mustHaveKey(remote: Remote): void {
-    if (this.#env.keys?.encryptionKey !== undefined || this.#regions.peers.size > 0) return;
+    if (this.#isAdmitted || this.#regions.peers.size > 0) return;
+    if (this.#env.keys?.encryptionKey !== undefined) return;
     if (encryptionRuleOf(mergeRecords(this.record, remote.record)) !== 'all') return;
     // The rule of another cluster must not stop this store.
     checkRemote(this.record, remote);
@@ -128,6 +131,7 @@ export class NodeService implements StoreService, RecordHolder {
 
   /** PD has accepted a report. It has compared the replicas in it with its routes, so its identity is the right one. */
   confirmedBy(pdRecord: ClusterRecord): void {
+    this.#isAdmitted ||= pdRecord.identity !== 0 && encryptionRuleOf(pdRecord) !== 'all';
     const needsIdentity = this.record.identity === 0 && this.#regions.peers.size > 0;
     if (needsIdentity && pdRecord.identity !== 0) this.#cluster.learn(pdRecord);
   }

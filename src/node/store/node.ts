@@ -8,6 +8,7 @@ import type {
   SharedSecret,
   TlsMaterial,
 } from '../../base/env.js';
+import { isKeyError } from '../../base/key-errors.js';
 import { runAll } from '../../base/run-all.js';
 import type { OpenOptions } from '../../engine/options.js';
 import { SCRIPT_TOOLS } from '../../env/script-tools.js';
@@ -188,8 +189,16 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
   } catch (error) {
     close();
     await opened?.close().catch(() => undefined);
-    throw error;
+    throw withRefusedStoreHint(error);
   }
+}
+
+/** A store that an encrypted cluster has refused leaves a plain workdir behind, which a start with a key then finds. */
+function withRefusedStoreHint(error: unknown): unknown {
+  if (!isKeyError(error) || error.details['reason'] !== 'not-encrypted') return error;
+  const advice =
+    'If the cluster has refused this store for lack of a key, the store has no rows: empty the workdir, and start it with --join and the key.';
+  return Object.assign(error, { hint: `${advice} ${error.hint}` });
 }
 
 /** The identity with which a store calls its cluster as a client. Such a call never reaches a node of another cluster. */

@@ -1,6 +1,6 @@
 /** A cluster remembers that its stores have keys, and then refuses a new store without one. */
 import { describe, expect, it } from 'vitest';
-import { encryptionRuleOf } from '../../../src/rpc/messages/key-rule.js';
+import { encryptionRuleOf, withEncryptionRule } from '../../../src/rpc/messages/key-rule.js';
 import { type ClusterOptions, SimulatedCluster } from '../../simulated-cluster.js';
 
 const rulesOf = ({ nodes }: SimulatedCluster): string[] => [
@@ -124,4 +124,78 @@ it('a conversion stays online, and waits for a plain store that is down', async 
   expect(rulesOf(cluster)).toEqual(['backups']);
   await convert(3, true);
   expect(rulesOf(cluster)).toEqual(['all']);
+});
+
+describe('a plain store without a replica', () => {
+  /** Returns a cluster whose PD gives store 7 no replica, because the single region already has three. */
+  async function withSpare(isEncrypted: boolean): Promise<SimulatedCluster> {
+    const cluster = await start(isEncrypted);
+    if (isEncrypted) {
+      await cluster.settled(cluster.admin().setEncryptionRule('lifted'));
+      await cluster.pass(5000);
+    }
+    cluster.world.isEncrypted = false;
+    await cluster.join(7);
+    await cluster.pass(10_000);
+    return cluster;
+  }
+  const stateOf = (cluster: SimulatedCluster) => ({
+    rule: encryptionRuleOf(cluster.nodes.get(1)!.cluster.record),
+    failure: failureOf(cluster, 7),
+    replicas: cluster.nodes.get(7)?.regions.peers.size,
+  });
+
+  it('delays the rule for new stores after "enforce", also while it is down', async () => {
+    const cluster = await withSpare(true);
+    await cluster.settled(cluster.admin().setEncryptionRule('unset'));
+    await cluster.pass(30_000);
+    expect(stateOf(cluster)).toEqual({ rule: 'backups', failure: '', replicas: 0 });
+    cluster.kill(7);
+    await cluster.pass(30_000);
+    cluster.kill('pd');
+    await cluster.pass(60_000);
+    expect(stateOf(cluster).rule).toBe('backups');
+    cluster.world.isEncrypted = true;
+    await cluster.restart('pd');
+    cluster.machine(7).replaceDisk();
+    await cluster.join(7);
+    await cluster.until(() => stateOf(cluster).rule === 'all', 60_000);
+  });
+
+  it('delays that rule during a conversion', async () => {
+    const cluster = await withSpare(false);
+    for (const storeId of [1, 2, 3]) {
+      await replaceDisk(cluster, storeId, true);
+      await cluster.pass(30_000);
+    }
+    expect(stateOf(cluster)).toMatchObject({ rule: 'backups', failure: '' });
+  });
+
+  it('goes on if it was admitted just before the rule began', async () => {
+    const cluster = await withSpare(true);
+    const state = cluster.nodes.get(1)!.cluster;
+    await cluster.settled(state.merge(withEncryptionRule(state.record, 'all', 9)));
+    await cluster.pass(30_000);
+    expect(stateOf(cluster)).toEqual({ rule: 'all', failure: '', replicas: 0 });
+  });
+});
+
+it('a refused store that gets a key is told to empty its workdir', async () => {
+  const cluster = await start(true);
+  await untilRule(cluster, 'all');
+  await replaceDisk(cluster, 3, false);
+  await cluster.pass(5000);
+  cluster.kill(3);
+  cluster.world.isEncrypted = true;
+  const machine = cluster.machine(3);
+  const withKey = {
+    address: machine.address,
+    start: () => ({ env: { ...machine.start().env, keys: cluster.storeEnvs.get(1)!.keys } }),
+  } as unknown as typeof machine;
+  await expect(
+    cluster.settled(cluster.startStore(3, { isJoining: true }, withKey)),
+  ).rejects.toMatchObject({
+    details: { reason: 'not-encrypted' },
+    hint: expect.stringMatching(/empty the workdir.*do not trust it/) as string,
+  });
 });
