@@ -374,7 +374,7 @@ class Follower implements LogFollower {
     const { signal } = this.#abort;
     await this.#store.mustBeSame(signal);
     await ensureTarget(this.#store, signal);
-    this.#lock ??= await this.#store.lock(LOG_FOLDER, signal);
+    this.#lock ??= await this.#lockLog();
     const earlier = await chainIds(this.#store, signal);
     const newest = earlier.at(-1);
     const resumed = newest === undefined ? undefined : await this.#resume(newest);
@@ -392,6 +392,20 @@ class Follower implements LogFollower {
     this.#publish();
     if (isNew) this.#keeper.wake();
     return writer;
+  }
+
+  /** Waiting for the lock is bad advice for a restored database, because the holder may be its original, which has gone on writing. */
+  async #lockLog(): Promise<TargetLock> {
+    try {
+      return await this.#store.lock(LOG_FOLDER, this.#abort.signal);
+    } catch (error) {
+      const isLocked = hasCode(error, 'NOKV_LOCKED');
+      if (!isLocked || !isOfRestore(this.#options.originNote?.read()?.forkPoint)) throw error;
+      const hint =
+        'This database was restored, and lacks what that process has written since. To replace that process, stop it, then ' +
+        'delete this workdir and restore again. If this database has writes of its own, move the workdir aside instead';
+      throw Object.assign(error as NokvError, { hint });
+    }
   }
 
   /** `earlier` are the ids of the chains in the target, oldest first. */
