@@ -17,7 +17,9 @@ export async function checkPlainStores(
   source: RestoreSource,
 ): Promise<string | undefined> {
   const keys = env.keys?.encryptionKey;
-  if (keys === undefined ? !isOfEncrypted(source) : keys.length === 0) return undefined;
+  // A restore into a workdir also reports the plain copy of an encrypted target whose database was plain.
+  const isEncrypted = source.store.sealing !== undefined || isOfEncrypted(source);
+  if (keys === undefined ? !isEncrypted : keys.length === 0) return undefined;
   const plain = answeredNodes((await admin.clusterStatus()).nodes)
     .map(({ status }) => status)
     .filter(({ storeId, isEncrypted }) => !isPdStore(storeId) && isEncrypted !== true)
