@@ -201,7 +201,10 @@ describe('nokv', () => {
       ['regions merge x', `Cannot read id "x": it must be an integer from 1 to ${2 ** 53 - 1}`],
       ['stores drain 0', `Cannot read id "0": it must be an integer from 1 to ${2 ** 53 - 1}`],
       ['redis compat extra', 'Unexpected argument: extra'],
-      ['put k v -w x --ttl soon', '--ttl: Cannot read duration "soon": write it like 250ms'],
+      [
+        'put k v -w x --ttl soon',
+        '--ttl: Cannot read duration "soon": write a number and a unit: us, ms, s, m (minutes), h or d',
+      ],
     ] as const) {
       const { status, stderr } = spawnNokv(line.split(' '), color);
       expect([line, status, stderr.split('\n')[0]]).toEqual([

@@ -108,7 +108,7 @@ describe('parseDuration', () => {
   });
 
   it.each(['', '250', 'ms', '-1s', '1w'])('refuses "%s", also a number without unit', (text) => {
-    expect(() => parseDuration(text)).toThrow(/250ms/);
+    expect(() => parseDuration(text)).toThrow('a unit: us, ms, s, m (minutes), h or d');
   });
 });
 

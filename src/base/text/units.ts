@@ -73,7 +73,6 @@ export function parseDuration(text: string): number {
   const factor = value === 0 && unit === '' ? 1 : MS_OF_UNIT[unit ?? '?'];
   const ms = (value ?? NaN) * (factor ?? NaN);
   if (Number.isFinite(ms)) return ms;
-  throw new NokvError('NOKV_INVALID', `Cannot read duration "${text}": write it like 250ms`, {
-    details: { text },
-  });
+  const message = `Cannot read duration "${text}": write a number and a unit: us, ms, s, m (minutes), h or d`;
+  throw new NokvError('NOKV_INVALID', message, { details: { text } });
 }

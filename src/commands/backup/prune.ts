@@ -47,7 +47,8 @@ export default class BackupPrune extends BaseCommand<typeof BackupPrune> {
       min: 1,
     }),
     'keep-within': durationFlag({
-      description: 'keep what a restore to any time in this period needs, such as 30d',
+      description:
+        'keep what a restore to any time in this period needs, such as 30d; the units are s, m (minutes, not months), h and d',
       env: 'NOKV_KEEP_WITHIN',
     }),
     'dry-run': toggle({
