@@ -113,3 +113,28 @@ it('an encrypted cluster names the key of its backups, and its doctor the plain 
   expect(dataOf(run(`cluster encryption lift ${cluster} --json`))).toEqual({ rule: 'lifted' });
   outputOf(run(`backup create ${cluster} --to lifted`));
 });
+
+it('a restore into plain stores also warns about the encrypted backup of a plain database', async () => {
+  const cluster = await startCluster('second', '');
+  outputOf(run('put k v --create --workdir shop'));
+  outputOf(run('backup create --workdir shop --to of-shop --backup-key-file data.key'));
+  const warned = run(`backup restore --from of-shop ${cluster} --backup-key-file data.key`);
+  expect([warned.status, warned.stderr]).toEqual([
+    0,
+    expect.stringContaining('warning: the backup is encrypted'),
+  ]);
+});
+
+it('key show reports a missing place without advice about backups', () => {
+  const { stderr } = run('key show --of absent');
+  expect(stderr).toContain('Cannot show the key of');
+  expect(stderr).not.toContain('backup create');
+});
+
+it('verify mentions plain backups only if the encrypted target has some', () => {
+  outputOf(run(`backup create --workdir vault --to unmarked ${KEY}`));
+  rmSync(join(base, 'unmarked', 'NOKV-BACKUPS'));
+  const { status, stderr } = run('backup verify --from unmarked --backup-key-file data.key');
+  expect([status, stderr]).toEqual([6, expect.stringContaining('The backups are usable')]);
+  expect(stderr).not.toContain('plain');
+});

@@ -7,6 +7,7 @@ import {
   type KeyFileCopy,
 } from '../../base/crypto/key-file.js';
 import type { Env } from '../../base/env.js';
+import { NokvError } from '../../base/errors.js';
 import { WORKDIR_KEY_NAMES } from '../../base/files/marker-names.js';
 import { isKeyError } from '../../base/key-errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
@@ -28,7 +29,15 @@ export function neededKeysOf(
 ): Promise<NeededKeys> {
   const env = { ...given, keys: undefined };
   return withTarget(env, place, { s3 }, async (store) => {
-    const workdir = (await store.content(signal)) === 'a database' ? store.directory : undefined;
+    const content = await store.content(signal);
+    if (content === 'absent' || content === 'empty') {
+      const why = content === 'absent' ? 'it is not there' : 'it is empty';
+      throw new NokvError('NOKV_NOT_FOUND', `Cannot show the key of ${store.location}: ${why}`, {
+        hint: 'Check the path. It must name a workdir or a backup target',
+        details: { directory: store.location },
+      });
+    }
+    const workdir = content === 'a database' ? store.directory : undefined;
     const kind = workdir === undefined ? 'target' : 'workdir';
     try {
       if (workdir === undefined) await checkTarget(store, signal);

@@ -31,6 +31,9 @@ import { isPlainMarker, recordId } from '../format.js';
 import { KeyFileKeeper, readCopies } from './key-file-keeper.js';
 import type { SealingEnv } from './sealed-object.js';
 
+/** Describes the record of a plain backup in an encrypted target. */
+export const PLAIN_BACKUP_FAULT = 'backup is not encrypted, and is ignored';
+
 export interface GivenKeys {
   readonly keys: Keys;
   /** Returns the key for a new target. Default: the first of `keys`. @throws NokvError NOKV_DENIED */
@@ -73,9 +76,7 @@ export class TargetKeys {
     const found = await this.#find(store, signal);
     if (found === undefined) return undefined;
     const { file, difference, replaceable, top } = found;
-    const plain = top
-      .filter(isPlainRecord)
-      .map((name) => ({ name, what: 'backup is not encrypted, and is ignored' }));
+    const plain = top.filter(isPlainRecord).map((name) => ({ name, what: PLAIN_BACKUP_FAULT }));
     const name = [KEY_NAME, BACKUPS_NAME].find((one) => one !== file.name) as string;
     return {
       keyId: file.keyId,

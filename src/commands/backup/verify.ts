@@ -22,6 +22,7 @@ import {
 } from '../../base/text/units.js';
 import { verifyBackups } from '../../backup/backups.js';
 import { unreadableLogAdvice } from '../../backup/log/unreadable-log.js';
+import { PLAIN_BACKUP_FAULT } from '../../backup/sealed/target-keys.js';
 import type { LagReport } from '../../backup/verify-lag.js';
 import type { VerifyReport } from '../../backup/verify-backups.js';
 
@@ -40,7 +41,9 @@ interface Report {
 const FILE_HINT =
   'Restore a backup that is not named; the next backup without --quick replaces the file, if the database has it';
 const KEY_HINT =
-  'The backups are usable. The next backup replaces a damaged key file, and "nokv key change" aligns both. Delete plain backups by hand';
+  'The backups are usable. The next backup replaces a missing or damaged key file, and "nokv key change" aligns both';
+const PLAIN_HINT =
+  'The encrypted backups are usable. The target also has plain backups, which anyone can read and no command uses. Delete those by hand';
 const LOG_HINT = 'Only the listed windows can be restored; a new full backup begins a new window';
 const FOLLOWER_HINT =
   'Check that the follower runs and reaches this target, and read its log. Full backups do not count in a target that has a change log';
@@ -154,7 +157,7 @@ export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
       const more = damage.length > 1 ? `, and ${damage.length - 1} more` : '';
       this.failWith(
         new NokvError('NOKV_CORRUPTION', `Damage found in ${first.file}: ${first.what}${more}`, {
-          hint: first.backups.length === 0 ? KEY_HINT : FILE_HINT,
+          hint: hintOf(first),
           details: { file: first.file, what: first.what, findings: damage.length },
         }),
       );
@@ -176,6 +179,11 @@ export default class BackupVerify extends BaseCommand<typeof BackupVerify> {
     }
     return { ...report, log: { ...reportedLog(log), chunks, bytes } };
   }
+}
+
+function hintOf({ what, backups }: Report['damage'][number]): string {
+  if (backups.length > 0) return FILE_HINT;
+  return what === PLAIN_BACKUP_FAULT ? PLAIN_HINT : KEY_HINT;
 }
 
 function lagError({ newestMs, lagMs }: LagReport, maxLagMs: number, hasLog: boolean): NokvError {
