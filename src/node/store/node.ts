@@ -197,7 +197,7 @@ export async function startNode(env: Env, options: NodeOptions): Promise<Cluster
 function withRefusedStoreHint(error: unknown): unknown {
   if (!isKeyError(error) || error.details['reason'] !== 'not-encrypted') return error;
   const advice =
-    'If the cluster has refused this store for lack of a key, the store has no rows: empty the workdir, and start it with --join and the key.';
+    'If the cluster has refused this store for lack of a key, it has no rows: empty the workdir, and start with --join and the key.';
   return Object.assign(error, { hint: `${advice} ${error.hint}` });
 }
 
