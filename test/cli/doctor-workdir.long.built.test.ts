@@ -65,6 +65,12 @@ describe('nokv doctor --workdir', () => {
     expect(status).toBe(0);
   });
 
+  it('does not take a restored workdir for a crashed one', async () => {
+    await run(`nokv backup create -w ${shellWord(workdir())} --to plain-target`);
+    await run('nokv backup restore --from plain-target --to unopened');
+    expect((await run('nokv doctor -w unopened')).stdout).toMatch(/ stopped, [^]*\nhealthy\n$/);
+  });
+
   it('shows the backups of a workdir, but not in its copy or in a restore', async () => {
     const path = workdir();
     const backupsOf = async (at: string) => diagnoseWorkdir(await surveyWorkdir(at)).backups;
@@ -76,7 +82,9 @@ describe('nokv doctor --workdir', () => {
     const onTerminal = () => runInProcess(Doctor, ['-w', path], true);
     expect(await onTerminal()).toMatchObject({
       status: 0,
-      stdout: expect.stringContaining('No full backup is'),
+      stdout: expect.stringMatching(
+        /No full backup is[^]* nokv backup create --workdir .+ --to \.\/backups\n/,
+      ),
     });
     await run(`nokv backup create -w ${shellWord(path)} --to target`);
     expect(await backupsOf(path)).toMatchObject({ log_lag_ms: null, notice: null });

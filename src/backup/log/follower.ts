@@ -59,6 +59,11 @@ export interface FollowerOptions {
   readonly keepsAlive?: boolean | undefined;
   /** If true, the follower also starts while the target is down, full or slow, for a server that must not depend on its backups. */
   readonly outlastsOutage?: boolean | undefined;
+  /**
+   * Writes the users of a workdir again, so that the log records them. The follower calls it before it continues a chain whose last
+   * chunk does not report the users (logged-users.ts). It never rejects.
+   */
+  readonly rewriteUsers?: (() => Promise<void>) | undefined;
   /** The origin file in the workdir of a database (origin.ts). Undefined for a cluster. */
   readonly originNote?: OriginNote | undefined;
   /** Called with the wall time of the newest state that the target can restore, whenever the follower has confirmed one. */
@@ -159,6 +164,7 @@ class Follower implements LogFollower {
       store,
       signal: this.#abort.signal,
       fullBackupEveryMs: options.fullBackupEveryMs ?? Infinity,
+      originNote: options.originNote,
       chain: () => this.#chain,
       fullBackup: (isVerified) => this.#fullBackup(isVerified),
       onChecked: () => this.#publish(),
@@ -432,6 +438,9 @@ class Follower implements LogFollower {
       if (chain?.tip === undefined || chain.endReason !== undefined) return undefined;
       if (!isSameSource(chain.source, this.#source.identity)) return undefined;
       await mustNotEndEarly(chain, chain.tip);
+      const { rewriteUsers } = this.#options;
+      if (rewriteUsers !== undefined && (await chain.read(chain.tip)).header.reportsUsers !== true)
+        await rewriteUsers();
       writer = await ChainWriter.resume(this.#writerParts(), chain, chain.tip);
     } catch (error) {
       if (!(error instanceof CorruptionError) && !hasCode(error, 'NOKV_HISTORY_GONE')) throw error;
@@ -453,8 +462,8 @@ class Follower implements LogFollower {
   async #resumeSource(chain: Chain, writer: ChainWriter): Promise<void> {
     const { signal } = this.#abort;
     const [store, source, tip] = [this.#store, this.#source.identity, writer.stored];
-    const continuation = this.#options.originNote?.read()?.continuation;
-    const restored = await restoredPointOf({ store, signal, source, chain, tip }, continuation);
+    const note = this.#options.originNote?.read();
+    const restored = await restoredPointOf({ store, signal, source, chain, tip }, note);
     await this.#source.resume(restored ?? tip, signal);
     if (restored === undefined) return;
     // The original may have had later writes that were never logged, so the log must not claim a state for the time in between.
