@@ -18,6 +18,7 @@ import {
 } from '../../client/admin/cluster-status.js';
 import type { ClusterState } from '../../raftstore/cluster/cluster-state.js';
 import { encryptionRuleOf, withEncryptionRule } from '../../rpc/messages/key-rule.js';
+import type { StoreAddress } from '../../rpc/messages/status.js';
 import { isPdStore } from '../../rpc/pd-region.js';
 
 const PAUSE_MS_MIN = 50;
@@ -30,8 +31,8 @@ export class KeyCensus {
   readonly #openSession: () => AdminSession;
   /** The ids of the stores whose last answer has reported a key. */
   readonly #withKey = new Set<number>();
-  /** The address of a plain store. While it stays plain, the census asks no other store. */
-  #plainAddress: string | undefined;
+  /** A plain store. While it stays plain, the census asks no other store. */
+  #plainStore: StoreAddress | undefined;
   #attempts = 0;
   /** Set from the scheduling of an attempt until its end. */
   #timer: Timer | undefined;
@@ -85,12 +86,11 @@ export class KeyCensus {
   }
 
   async #haveAllKeys(session: AdminSession): Promise<boolean> {
-    const suspect = this.#plainAddress;
-    this.#plainAddress = undefined;
+    const suspect = this.#plainStore;
+    this.#plainStore = undefined;
     if (suspect !== undefined) {
-      const { status } = await session.call('status', suspect, WITHOUT_REGIONS);
-      if (status.isEncrypted !== true) this.#plainAddress = suspect;
-      if (this.#plainAddress !== undefined) return false;
+      this.#count(await statusOf(session, suspect));
+      if (this.#plainStore !== undefined) return false;
     }
     const { nodes } = await session.clusterStatus();
     const answered = answeredNodes(nodes);
@@ -99,7 +99,7 @@ export class KeyCensus {
       .map(({ best }) => best.status)
       .filter(({ members }) => members.length > 0);
     return (
-      this.#plainAddress === undefined &&
+      this.#plainStore === undefined &&
       gapsBetween(regions).length === 0 &&
       regions.every(({ members }) => members.every(({ storeId }) => this.#withKey.has(storeId))) &&
       (await this.#haveOthersKeys(session, new Set(answered.map(({ status }) => status.storeId))))
@@ -110,10 +110,9 @@ export class KeyCensus {
   async #haveOthersKeys(session: AdminSession, counted: ReadonlySet<number>): Promise<boolean> {
     const { nodes, pdProblem } = await readSettings(session);
     const others = nodes.filter(({ storeId }) => !isPdStore(storeId) && !counted.has(storeId));
-    for (const { address, problem } of others) {
+    for (const { storeId, address, problem } of others) {
       if (problem !== '') continue;
-      const { status } = await session.call('status', address, WITHOUT_REGIONS);
-      this.#count({ address, status });
+      this.#count(await statusOf(session, { storeId, address }));
     }
     return pdProblem === '' && others.every(({ storeId }) => this.#withKey.has(storeId));
   }
@@ -123,7 +122,17 @@ export class KeyCensus {
     if (status.isEncrypted === true) this.#withKey.add(status.storeId);
     else {
       this.#withKey.delete(status.storeId);
-      this.#plainAddress = address;
+      this.#plainStore = { storeId: status.storeId, address };
     }
   }
+}
+
+/** The request expects no cluster id, because a store has none before its first replica. */
+async function statusOf(
+  session: AdminSession,
+  { storeId, address }: StoreAddress,
+): Promise<AnsweredNode> {
+  const expected = { clusterId: '', storeId };
+  const { status } = await session.call('status', address, WITHOUT_REGIONS, { expected });
+  return { address, status };
 }
