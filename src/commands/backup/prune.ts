@@ -48,7 +48,7 @@ export default class BackupPrune extends BaseCommand<typeof BackupPrune> {
     }),
     'keep-within': durationFlag({
       description:
-        'keep what a restore to any time in this period needs, such as 30d (m means minutes)',
+        'keep what a restore to any time in this period needs, such as 30d; the units are s, m (minutes, not months), h and d',
       env: 'NOKV_KEEP_WITHIN',
     }),
     'dry-run': toggle({

@@ -2,17 +2,23 @@
  * Advances the encryption rule from `backups` to `all` once every store has had a key (rpc/messages/key-rule.ts). It runs on each
  * encrypted store, and sends requests only while the rule is `backups`.
  *
- * The proof needs no PD: the reported regions cover all keys, and each of their stores, and each other store that answers, has reported a
- * key. A store that is down counts only if it has reported one earlier.
+ * The proof is that the reported regions cover all keys, and that each store which the regions, the stores or PD know has reported a key.
+ * A store that is down counts only if it has reported one earlier. If the cluster has a PD, the proof waits for its list of stores.
  */
 import type { Env, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { gapsBetween } from '../../base/key-range.js';
 import { backoffMs } from '../../base/time/backoff.js';
 import type { AdminSession } from '../../client/admin/admin-session.js';
-import { answeredNodes, observedRegions } from '../../client/admin/cluster-status.js';
+import { readSettings } from '../../client/admin/cluster-settings.js';
+import {
+  type AnsweredNode,
+  answeredNodes,
+  observedRegions,
+} from '../../client/admin/cluster-status.js';
 import type { ClusterState } from '../../raftstore/cluster/cluster-state.js';
 import { encryptionRuleOf, withEncryptionRule } from '../../rpc/messages/key-rule.js';
+import type { StoreAddress } from '../../rpc/messages/status.js';
 import { isPdStore } from '../../rpc/pd-region.js';
 
 const PAUSE_MS_MIN = 50;
@@ -25,8 +31,8 @@ export class KeyCensus {
   readonly #openSession: () => AdminSession;
   /** The ids of the stores whose last answer has reported a key. */
   readonly #withKey = new Set<number>();
-  /** The address of a plain store. While it stays plain, the census asks no other store. */
-  #plainAddress: string | undefined;
+  /** A plain store. While it stays plain, the census asks no other store. */
+  #plainStore: StoreAddress | undefined;
   #attempts = 0;
   /** Set from the scheduling of an attempt until its end. */
   #timer: Timer | undefined;
@@ -80,29 +86,53 @@ export class KeyCensus {
   }
 
   async #haveAllKeys(session: AdminSession): Promise<boolean> {
-    const suspect = this.#plainAddress;
-    this.#plainAddress = undefined;
+    const suspect = this.#plainStore;
+    this.#plainStore = undefined;
     if (suspect !== undefined) {
-      const { status } = await session.call('status', suspect, WITHOUT_REGIONS);
-      if (status.isEncrypted !== true) this.#plainAddress = suspect;
-      if (this.#plainAddress !== undefined) return false;
+      this.#count(await statusOf(session, suspect));
+      if (this.#plainStore !== undefined) return false;
     }
     const { nodes } = await session.clusterStatus();
-    for (const { address, status } of answeredNodes(nodes)) {
-      if (isPdStore(status.storeId)) continue;
-      if (status.isEncrypted === true) this.#withKey.add(status.storeId);
-      else {
-        this.#withKey.delete(status.storeId);
-        this.#plainAddress = address;
-      }
-    }
+    const answered = answeredNodes(nodes);
+    for (const node of answered) this.#count(node);
     const regions = observedRegions(nodes)
       .map(({ best }) => best.status)
       .filter(({ members }) => members.length > 0);
     return (
-      this.#plainAddress === undefined &&
+      this.#plainStore === undefined &&
       gapsBetween(regions).length === 0 &&
-      regions.every(({ members }) => members.every(({ storeId }) => this.#withKey.has(storeId)))
+      regions.every(({ members }) => members.every(({ storeId }) => this.#withKey.has(storeId))) &&
+      (await this.#haveOthersKeys(session, new Set(answered.map(({ status }) => status.storeId))))
     );
   }
+
+  /** Checks the known stores that are not in `counted`. Only PD may know a store that has joined and has no replica yet. */
+  async #haveOthersKeys(session: AdminSession, counted: ReadonlySet<number>): Promise<boolean> {
+    const { nodes, pdProblem } = await readSettings(session);
+    const others = nodes.filter(({ storeId }) => !isPdStore(storeId) && !counted.has(storeId));
+    for (const { storeId, address, problem } of others) {
+      if (problem !== '') continue;
+      this.#count(await statusOf(session, { storeId, address }));
+    }
+    return pdProblem === '' && others.every(({ storeId }) => this.#withKey.has(storeId));
+  }
+
+  #count({ address, status }: AnsweredNode): void {
+    if (isPdStore(status.storeId)) return;
+    if (status.isEncrypted === true) this.#withKey.add(status.storeId);
+    else {
+      this.#withKey.delete(status.storeId);
+      this.#plainStore = { storeId: status.storeId, address };
+    }
+  }
+}
+
+/** The request expects no cluster id, because a store has none before its first replica. */
+async function statusOf(
+  session: AdminSession,
+  { storeId, address }: StoreAddress,
+): Promise<AnsweredNode> {
+  const expected = { clusterId: '', storeId };
+  const { status } = await session.call('status', address, WITHOUT_REGIONS, { expected });
+  return { address, status };
 }

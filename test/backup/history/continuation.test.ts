@@ -271,10 +271,9 @@ describe('a restored database begins a new log', () => {
   it('if another copy has continued the log first', async () => {
     const site = new Site();
     await site.run('/db', 'a');
-    await site.restore(LATEST, '/first');
-    await site.restore(LATEST, '/second');
-    await site.run('/first', 'x');
-    await site.run('/second', 'y');
+    await redeploy(site);
+    await runCopyElsewhere(site, 'x');
+    await site.run('/db', 'y');
     expect(await site.answers(LATEST)).toEqual(['a y', 'a x']);
   });
 
