@@ -8,6 +8,7 @@
  *   /api/load           the last hour of each store, and its moves, elections and alarms
  *   /api/findings       the doctor's findings
  *   /api/MEASURE        traffic by key range and time
+ *   /api/page/VIEW      any of these views for the page, without keys unless the caller may read all of them
  *
  * If the cluster has a secret, the gate in ../access/http-gate.ts guards the page. With TLS, the client certificate is checked before
  * that. Without a secret, an endpoint on a loopback address accepts only local host
@@ -56,6 +57,8 @@ const HEADERS = {
 };
 
 const API = '/api/';
+/** Programs with only the role `monitor` have always received the bounds of regions from the other routes. */
+const PAGE_API = '/api/page/';
 export const MEMBER_ALARMS_VIEW = 'member-alarms';
 export const OVERVIEWS = ['nodes', 'findings'] as const;
 
@@ -88,21 +91,22 @@ export class PdSite implements Site {
       ['/page.js', [files.script, 'text/javascript']],
       ['/page.css', [files.style, 'text/css']],
     ]).get(path);
-    const name = path.startsWith(API) ? path.slice(API.length) : '';
+    const prefix = [PAGE_API, API].find((one) => path.startsWith(one));
+    const name = prefix === undefined ? '' : path.slice(prefix.length);
     if (file === undefined && !VIEWS.has(name)) return undefined;
     if (isLocalOnly && !isLoopback(nameOfHost(headers.host))) {
       return answerOf(403, 'Only for names of this machine, such as localhost, or with a secret\n');
     }
     const [body = '', type = ''] = file ?? [
-      await this.#view(name, mayReadKeys),
+      await this.#view(name, mayReadKeys || prefix === API),
       'application/json',
     ];
     return answerOf(200, body, type);
   }
 
-  async #view(name: string, mayReadKeys: boolean): Promise<string> {
+  async #view(name: string, hasKeys: boolean): Promise<string> {
     const json = await this.#host.view(name);
-    const withoutKeys = mayReadKeys ? undefined : VIEWS.get(name);
+    const withoutKeys = hasKeys ? undefined : VIEWS.get(name);
     return withoutKeys ? JSON.stringify(withoutKeys(JSON.parse(json) as never)) : json;
   }
 }

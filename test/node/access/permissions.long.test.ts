@@ -259,7 +259,9 @@ describe('an HTTP route', () => {
     '/',
     '/page.js',
     '/page.css',
-    ...['cluster', 'member-alarms', ...OVERVIEWS, ...MEASURES].map((name) => `/api/${name}`),
+    ...['cluster', 'page/cluster', 'member-alarms', ...OVERVIEWS, ...MEASURES].map(
+      (name) => `/api/${name}`,
+    ),
   ];
   const ROUTES = {
     store: { ...OF_NODES, '/tso': ADMINS, '/api/cluster': ADMINS },
@@ -318,13 +320,16 @@ describe('an HTTP route', () => {
     },
   );
 
-  it('names the bounds of regions only to a caller who may read all keys', async () => {
+  it('gives the page the bounds of regions only for a caller who may read all keys', async () => {
     expect(await (await serve('pd', EMPTY_CATALOG))('/api/cluster', 'session:1')).toEqual(PEERS);
     const passedBy = await serve('pd', world.catalogs[0]!);
     expect(await passedBy('/api/cluster', 'session:1')).toEqual(
+      EVERYBODY.filter((name) => MONITORS.includes(name)),
+    );
+    expect(await passedBy('/api/page/cluster', 'session:1')).toEqual(
       EVERYBODY.filter((name) => ADMINS.includes(name)),
     );
-    expect(await passedBy('/api/cluster', '(hidden)')).toEqual(
+    expect(await passedBy('/api/page/cluster', '(hidden)')).toEqual(
       EVERYBODY.filter((name) => MONITORS.includes(name) && !ADMINS.includes(name)),
     );
   });
