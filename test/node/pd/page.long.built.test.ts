@@ -182,7 +182,9 @@ describe.runIf(has('Chromium', executablePath !== undefined))('the page in a bro
     async (colorScheme) => {
       const httpCredentials = { username: 'me', password: SECRET };
       await using fresh = await (browser as Browser).newPage({ httpCredentials, colorScheme });
-      await fresh.route('**/api/writtenBytes', (route) => route.fulfill({ json: FIRST_MINUTE }));
+      await fresh.route('**/api/page/writtenBytes', (route) =>
+        route.fulfill({ json: FIRST_MINUTE }),
+      );
       await fresh.goto((http as MetricsServer).url);
       await fresh.locator('#keys li').waitFor();
       const pixels = await pixelsOf(fresh, 'map');
