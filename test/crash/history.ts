@@ -5,7 +5,7 @@
 import type { Db } from '../../src/engine/db.js';
 import type { BatchInput } from '../../src/requests/types.js';
 import type { Durability } from '../../src/engine/options.js';
-import { hasCode, NokvError } from '../../src/base/errors.js';
+import { hasCode, IoError, NokvError } from '../../src/base/errors.js';
 
 /** Content of a database: values by key. */
 export type Content = ReadonlyMap<string, Buffer>;
@@ -20,6 +20,8 @@ type Status = 'pending' | 'acknowledged' | 'failed' | 'unknown';
 interface Operation {
   readonly writes: readonly Write[];
   status: Status;
+  /** True if its write to the WAL has failed. The log was then truncated, so later writes can exist without it. */
+  isTruncated?: boolean;
 }
 
 /** What a crash may leave: the content after operation `low`, or after a later one. */
@@ -75,6 +77,7 @@ export class History {
     } catch (error) {
       if (!(error instanceof NokvError)) throw error;
       operation.status = error.outcome === 'none' ? 'failed' : 'unknown';
+      operation.isTruncated = isFailedWalWrite(error);
       if (operation.status === 'failed') this.#forgetContents(position - 1);
       return error;
     }
@@ -99,6 +102,21 @@ export class History {
 
   /** Returns the number of operations that produce this content, or the reason why the content is not allowed. */
   match(found: Content, promised: Promised): number | string {
+    const asTold = this.#match(found, promised);
+    // The outcome of such a write is unknown if the database has failed before the truncation was durable.
+    const truncated = this.#operations.filter((one) => one.status === 'unknown' && one.isTruncated);
+    if (typeof asTold === 'number' || truncated.length === 0) return asTold;
+    const setAll = (status: Status): void => {
+      for (const operation of truncated) operation.status = status;
+      this.#forgetContents(0);
+    };
+    setAll('failed');
+    const without = this.#match(found, promised);
+    setAll('unknown');
+    return typeof without === 'number' ? without : asTold;
+  }
+
+  #match(found: Content, promised: Promised): number | string {
     let closest = { differences: Infinity, position: 0, text: '' };
     for (let position = promised.low; position <= promised.operations; position++) {
       const differences = differencesOf(this.#contentAfter(position), found);
@@ -152,6 +170,10 @@ export class History {
     this.#applied = from;
     this.#contents.length = from + 1;
   }
+}
+
+export function isFailedWalWrite(error: NokvError): boolean {
+  return error instanceof IoError && /^Cannot write \S+\.wal:/.test(error.message);
 }
 
 function issue(db: Db, writes: readonly Write[], durability: Durability): Promise<void> {

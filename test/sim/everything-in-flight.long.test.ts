@@ -149,6 +149,7 @@ async function runSeed(seed: number): Promise<void> {
     try {
       crash = await mixed.run();
       await checkReaders(crash.disk, options);
+      mixed.checkUnmatchedReads();
       const found = await checkDisk(crash.disk, crash, ledger, options);
       checkSources(crash.disk, mixed.ingests, found, ledger);
       ledger.rewind(found, crash.isKill ? crash.durable : found);

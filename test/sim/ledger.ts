@@ -5,6 +5,7 @@
  */
 import type { Prng } from '../../src/base/prng.js';
 import { NokvError } from '../../src/base/errors.js';
+import { isFailedWalWrite } from '../crash/history.js';
 import { type Content, differences } from './content.js';
 
 export type Change =
@@ -99,14 +100,14 @@ export class Ledger {
   failed(operation: Operation | undefined, error: unknown): void {
     if (!(error instanceof NokvError)) throw error;
     if (operation === undefined) return;
-    // The outcome of a failed ingest may be unknown, and yet other writes may follow it.
-    const isIngest = operation.what.startsWith('ingest');
+    // The outcome of a failed ingest or write to the WAL may be unknown, and yet other writes may follow it.
+    const isSkippable = operation.what.startsWith('ingest') || isFailedWalWrite(error);
     if (this.#isFrozen) {
       operation.mayHaveFailed =
-        operation.status === 'pending' && (isIngest || error.outcome === 'none');
+        operation.status === 'pending' && (isSkippable || error.outcome === 'none');
       return;
     }
-    operation.mayHaveFailed = isIngest && error.outcome !== 'none';
+    operation.mayHaveFailed = isSkippable && error.outcome !== 'none';
     operation.status = error.outcome === 'none' ? 'failed' : 'unknown';
     if (operation.status === 'failed')
       this.#contents.length = Math.min(this.#contents.length, operation.position);

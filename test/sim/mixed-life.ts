@@ -89,6 +89,8 @@ export class MixedLife {
   #isIngesting = 0;
   #stamp: number;
   #readers: { db: Db; low: number }[] = [];
+  /** What followers have read while it matched no position. Each entry must match once the pending writes have their outcomes. */
+  readonly #unmatchedReads: { what: string; found: Content; low: number; high: number }[] = [];
   #crashAt = Infinity;
   #env: SimEnv | undefined;
 
@@ -565,8 +567,24 @@ export class MixedLife {
       throw error;
     }
     const position = this.#ledger.match(found, reader.low);
-    if (typeof position === 'string') throw new Error(`follower ${at} ${what}: ${position}`);
-    reader.low = position;
+    if (typeof position === 'number') reader.low = position;
+    else {
+      const { low } = reader;
+      this.#unmatchedReads.push({
+        what: `follower ${at} ${what}`,
+        found,
+        low,
+        high: this.#ledger.issued,
+      });
+    }
+  }
+
+  /** A write that the WAL has refused is rejected only after the truncation is durable, and a follower may see later writes before that. */
+  checkUnmatchedReads(): void {
+    for (const { what, found, low, high } of this.#unmatchedReads) {
+      const position = this.#ledger.match(found, low, high);
+      if (typeof position === 'string') throw new Error(`${what}: ${position}`);
+    }
   }
 
   #quietly(what: string, promise: Promise<unknown>): void {
