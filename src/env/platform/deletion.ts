@@ -4,7 +4,7 @@
  * Windows may keep a deleted file in its directory while a reader has it open (OPEN_FILES_HOLD_NAMES in files.ts). Calls on that name then
  * fail with EPERM, which cannot be told from a missing permission (https://github.com/nodejs/node/issues/14406). An open file can be
  * renamed, though. A file therefore first gets a unique name that marks it as deleted, and `Fs.list` omits such names. It still keeps its
- * directory from being removed. A crash between the two steps leaves the file behind, until a later process deletes in that directory.
+ * directory from being removed. A crash between the two steps leaves the file behind, until a process next deletes in that directory.
  */
 import { randomUUID } from 'node:crypto';
 import { lstatSync, readdirSync, renameSync, rmdirSync, unlinkSync } from 'node:fs';
@@ -46,6 +46,13 @@ export class RenamingDeleter {
     // A full disk may have no room for the new name.
     if (!succeeds(() => calls.rename(path, deleted))) calls.unlink(path);
     else if (!succeeds(() => calls.unlink(deleted))) this.#swept.delete(directory);
+  }
+
+  /** Returns a listing without its deleted files. If it has any, another process may have crashed, so the next deletion sweeps again. */
+  withoutDeleted(directory: string, names: string[]): string[] {
+    const kept = names.filter((name) => !isDeletedName(name));
+    if (kept.length < names.length) this.#swept.delete(this.#calls.join(directory, '.'));
+    return kept;
   }
 
   /** Completes the interrupted deletions in a directory, as far as possible. */
@@ -96,5 +103,5 @@ export function deleteDirectory(directory: string): void {
 /** Lists a real directory without its deleted files. @throws a system error */
 export function listUndeleted(directory: string): string[] {
   const names = readdirSync(directory);
-  return deleter === undefined ? names : names.filter((name) => !isDeletedName(name));
+  return deleter === undefined ? names : deleter.withoutDeleted(directory, names);
 }

@@ -106,6 +106,17 @@ it('hides and completes an interrupted deletion, and removes no directory as a f
   fs.removeDirectory(at('folder'));
 });
 
+it('completes the deletion of a process that has crashed since its own last sweep', () => {
+  const fs = new NodeFs();
+  fs.makeDirectory(at('folder'));
+  for (const name of ['a', 'b']) writeFileSync(at(`folder/${name}`), '');
+  fs.remove(at('folder/a'));
+  writeFileSync(at('folder/.nokv-deleted-12'), '');
+  expect(fs.list(at('folder'))).toEqual(['b']);
+  fs.remove(at('folder/b'));
+  expect(readdirSync(at('folder'))).toEqual([]);
+});
+
 it('publishes an output file over one that is being read, without a sync of the directory', async () => {
   writeFileSync(at('out'), 'old');
   disk.refusedRenames = 3;
