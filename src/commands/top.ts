@@ -17,6 +17,7 @@ const INTERVAL_MS_MIN = 100;
 const INTERVAL_MS_MAX = 86_400_000;
 /** The number of samples kept for the graphs: one per column of a wide terminal. */
 const HISTORY_LENGTH = 400;
+const WAITING = 'waiting for the first sample';
 
 interface Sample {
   /** Either "ok" or a description of the problem. */
@@ -90,6 +91,8 @@ export default class Top extends BaseCommand<typeof Top> {
 
   async #printLines<S extends Sample>(view: View<S>): Promise<void> {
     const { interval, limit } = this.flags;
+    // A terminal without a size gets lines instead of the screen.
+    if (process.stdout.isTTY && !this.jsonEnabled() && limit === undefined) this.note(WAITING);
     let samples = 0;
     for await (const reading of readings(() => view.sample(), interval, this.signal)) {
       const { time, sample, error } = reading;
@@ -118,7 +121,7 @@ export default class Top extends BaseCommand<typeof Top> {
     const history: (S | undefined)[] = [];
     const screen = new Screen(() => quit.abort());
     try {
-      screen.show(() => [title, 'waiting for the first sample']);
+      screen.show(() => [title, WAITING]);
       for await (const reading of readings(() => view.sample(), interval, quit.signal)) {
         const { time, sample } = reading;
         if (history.push(sample) > HISTORY_LENGTH) history.shift();
