@@ -254,7 +254,10 @@ export class ClusterForm extends Form {
   crash(policy?: CrashPolicy): void {
     for (const db of this.programs.keys()) this.kill(db);
     for (const node of [...this.world.storeIds, 'pd'] as const) {
-      if (policy !== undefined) this.world.machine(node).die({ kind: 'power', policy });
+      const machine = this.world.machine(node);
+      // Without a boot id, the Raft log refuses garbage before whole records, because it could be bit rot (docs/reference/platforms.md).
+      const fill = machine.disk.bootId === '' ? ({ fill: 'zeros' } as const) : {};
+      if (policy !== undefined) machine.die({ kind: 'power', policy: { ...policy, ...fill } });
       this.world.kill(node);
     }
   }
