@@ -14,6 +14,8 @@ import { hasRedis, RedisProcess } from './redis-process.js';
 const COMMANDS = IS_FULL ? 400 : 250;
 
 const TOUCH_ALL = ['TOUCH', ...KEYS].map((word) => Buffer.from(word, 'latin1'));
+/** Redis' SORT checks an errno that an earlier command may have left. Parsing a score clears it. */
+const CLEAR_ERRNO = ['ZADD', 'none', 'XX', '1.5', 'm'].map((word) => Buffer.from(word));
 
 const cluster = OneNodeCluster.forTests();
 const split = OneNodeCluster.forTests(undefined, ['b', 'dd', 'k']);
@@ -46,6 +48,7 @@ describe.runIf(hasRedis()).each(BACKENDS)('random commands on %s', (_, open, own
         const answer = await (answers[i] as Promise<Answer>);
         // Redis counts expired keys until they are accessed.
         if (String(args[0]) === 'DBSIZE') await redis.run(TOUCH_ALL);
+        if (/^sort/i.test(String(args[0]))) await redis.run(CLEAR_ERRNO);
         const context = `seed ${seed}, after:\n${done.slice(-12).join('\n')}`;
         expect(comparable(args, answer), context).toBe(comparable(args, await redis.run(args)));
       }
