@@ -89,8 +89,14 @@ export class MixedLife {
   #isIngesting = 0;
   #stamp: number;
   #readers: { db: Db; low: number }[] = [];
-  /** What followers have read while it matched no position. Each entry must match once the pending writes have their outcomes. */
-  readonly #unmatchedReads: { what: string; found: Content; low: number; high: number }[] = [];
+  /** Each follower's reads from the first that matched no position. They must match, in order, once the pending writes have outcomes. */
+  readonly #unmatchedReads: {
+    at: number;
+    what: string;
+    found: Content;
+    low: number;
+    high: number;
+  }[] = [];
   #crashAt = Infinity;
   #env: SimEnv | undefined;
 
@@ -566,12 +572,14 @@ export class MixedLife {
       if (error instanceof NokvError && !(error instanceof CorruptionError)) return;
       throw error;
     }
-    const position = this.#ledger.match(found, reader.low);
+    const isDeferred = this.#unmatchedReads.some((read) => read.at === at);
+    const position = isDeferred ? undefined : this.#ledger.match(found, reader.low);
     if (typeof position === 'number') reader.low = position;
     else {
       const { low } = reader;
       this.#unmatchedReads.push({
-        what: `follower ${at} ${what}`,
+        at,
+        what,
         found,
         low,
         high: this.#ledger.issued,
@@ -581,9 +589,11 @@ export class MixedLife {
 
   /** A write that the WAL has refused is rejected only after the truncation is durable, and a follower may see later writes before that. */
   checkUnmatchedReads(): void {
-    for (const { what, found, low, high } of this.#unmatchedReads) {
-      const position = this.#ledger.match(found, low, high);
-      if (typeof position === 'string') throw new Error(`${what}: ${position}`);
+    const reached = new Map<number, number>();
+    for (const { at, what, found, low, high } of this.#unmatchedReads) {
+      const position = this.#ledger.match(found, Math.max(low, reached.get(at) ?? 0), high);
+      if (typeof position === 'string') throw new Error(`follower ${at} ${what}: ${position}`);
+      reached.set(at, position);
     }
   }
 

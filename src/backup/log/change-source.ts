@@ -77,7 +77,7 @@ export interface SourceIdentity {
   readonly kind: 'database' | 'cluster';
   /** The `database` or `identity` that the records of the source's full backups have. */
   readonly id: string;
-  /** A workdir or an address, for messages only. */
+  /** A workdir or an address. Messages show it, and a restored database continues a chain only at the same workdir. */
   readonly name: string;
   /** True if the source is an encrypted database. Absent otherwise. */
   readonly encrypted?: true | undefined;
