@@ -8,14 +8,17 @@ import { Project } from '../package/project.js';
 import { findProgram, has } from '../requires.js';
 
 const executablePath = findProgram('chromium', 'chromium-browser', 'google-chrome', 'chrome');
-export const program = [join(new Project().installed, 'bin/run.js')];
+/** Test files share this module, but a project ends with its suite, so `useChromium` installs one for each. */
+export let program: string[];
 let browser: Browser;
 
 export const hasChromium = () => has('Chromium', executablePath !== undefined);
 
-/** Runs one browser for the tests of the calling suite. */
+/** Installs nokv and runs one browser for the tests of the calling suite. */
 export function useChromium(): void {
+  const { installed } = new Project();
   beforeAll(async () => {
+    program = [join(installed, 'bin/run.js')];
     browser = await chromium.launch({
       executablePath: executablePath!,
       args: ['--disable-gpu', '--disable-quic'],
