@@ -109,10 +109,14 @@ describe('every page', () => {
   });
 
   it('is listed in the table of contents', () => {
-    const contents = read('docs/README.md');
-    const missing = PAGES.filter((page) =>
-      /^docs\/(?!README|internals\/formats)/.test(page),
-    ).filter((page) => !contents.includes(`(${page.slice('docs/'.length)})`));
+    const linksOf = (index: string): string[] =>
+      Array.from(read(index).matchAll(/\]\(([\w./-]+)\)/g), ([, path = '']) =>
+        join(dirname(index), path),
+      );
+    const listed = ['docs/README.md', 'docs/internals/formats/README.md'].flatMap(linksOf);
+    const missing = PAGES.filter(
+      (page) => /^docs\/(?!README)/.test(page) && !listed.includes(join(page)),
+    );
     expect(missing).toEqual([]);
   });
 });

@@ -1,0 +1,73 @@
+/** Checks the pictures of the design pages, and holds the picture of the layers against the import rules. */
+import { readdirSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { ROOT } from '../cli/spawn.js';
+import { blocksOf, PAGES, read } from './markdown.js';
+
+interface ImportRule {
+  readonly comment: string;
+  readonly from: { readonly path: string };
+  readonly to: { readonly pathNot: string };
+}
+
+const COLUMNS_MAX = 100;
+
+/** Returns the folders in the picture of the layers, lowest first: from the bottom row up, and from left to right. */
+function drawnLayers(): string[] {
+  const picture = blocksOf('docs/internals/architecture.md').find(({ code }) =>
+    code.includes('| Foundations'),
+  );
+  const rows = Array.from(picture?.code.matchAll(/^ \|[^|]+\|([^|]+)\|$/gm) ?? []);
+  return rows.reverse().flatMap(([, folders = '']) => folders.trim().split(/ +/));
+}
+
+/** Returns the layers from which the rules of dependency-cruiser let a layer import, including the layer itself. */
+function importableFrom(layer: string, layers: readonly string[]): string[] {
+  const { forbidden } = createRequire(import.meta.url)('../../.dependency-cruiser.cjs') as {
+    forbidden: ImportRule[];
+  };
+  const matches = (pattern: string, name: string): boolean =>
+    new RegExp(pattern).test(name.endsWith('.ts') ? `src/${name}` : `src/${name}/file.ts`);
+  const rule = forbidden.find(
+    ({ comment, from }) =>
+      comment === 'A folder imports only lower layers.' && matches(from.path, layer),
+  );
+  return layers.filter((other) => rule !== undefined && matches(rule.to.pathNot, other));
+}
+
+describe('the picture of the layers', () => {
+  it('shows each top-level folder of src once', () => {
+    const folders = readdirSync(join(ROOT, 'src')).filter((name) => !name.startsWith('.'));
+    expect(drawnLayers().sort()).toEqual(folders.sort());
+  });
+
+  it('allows the same imports as the layers of .dependency-cruiser.cjs', () => {
+    const layers = drawnLayers();
+    expect(layers).toContain('engine');
+    for (const [i, layer] of layers.entries()) {
+      expect(importableFrom(layer, layers), layer).toEqual(layers.slice(0, i + 1));
+    }
+  });
+});
+
+describe('every design page', () => {
+  const pages = PAGES.filter((page) => /^docs\/internals\/[^/]+$/.test(page));
+
+  it('has a picture before its first section', () => {
+    expect(pages).toContain('docs/internals/architecture.md');
+    const openingOf = (page: string): string => read(page).split('\n## ')[0] ?? '';
+    expect(pages.filter((page) => !/^(```text$|!\[)/m.test(openingOf(page)))).toEqual([]);
+  });
+
+  it(`has pictures of at most ${COLUMNS_MAX} columns`, () => {
+    const tooWide = pages.flatMap((page) =>
+      blocksOf(page)
+        .filter(({ language }) => language === 'text')
+        .flatMap(({ code }) => code.split('\n').filter((line) => line.length > COLUMNS_MAX))
+        .map((line) => `${page}: ${line}`),
+    );
+    expect(tooWide).toEqual([]);
+  });
+});
