@@ -1,5 +1,6 @@
 /**
- * Measures how applications read and write objects under string keys, in NoKV, lmdb, classic-level and better-sqlite3. Needs a build.
+ * Measures how applications read and write objects under string keys, in NoKV, lmdb, classic-level, RocksDB and better-sqlite3.
+ * Needs a build.
  *
  *   npm run bench:app-reads
  *   npm run bench:app-reads -- --cache-mb 64 --better-sqlite3 ../other/node_modules/better-sqlite3
@@ -7,11 +8,15 @@
  * Each data set is about twice as large as the cache, and lmdb's memory map has no limit. The rows are loaded in scattered order and
  * compacted, and 2 % of them are written again. Each engine has a process of its own, and the engines take turns at the same operations.
  * A figure is the median CPU time of all threads, in microseconds per row. A ratio is the median of lmdb's time divided by NoKV's, with
- * the faster of lmdb's JSON and default encodings, so NoKV is faster above 1. "lmdb shared" uses msgpackr's shared structures.
+ * the faster of lmdb's JSON and default encodings, so NoKV is faster above 1. "lmdb shared" and rocksdb-js use
+ * msgpackr's shared structures.
+ *
+ * An engine whose name ends in "cached" has the same data and a cache of four times the size, which holds all rows. Before the reads
+ * are measured, every engine reads each row once.
  *
  * The writes follow the reads and replace random rows. Every engine hands a write to the operating system before it reports success, and
- * none waits for the disk. lmdb uses its synchronous calls, which take less CPU time than its asynchronous ones. The figures of NoKV and
- * classic-level include the time to flush a row to a table, but not the compactions that a longer run would cause.
+ * none waits for the disk. lmdb uses its synchronous calls, which take less CPU time than its asynchronous ones. The figures of NoKV,
+ * classic-level and RocksDB include the time to flush a row to a table, but not the compactions that a longer run would cause.
  *
  *   logins     flat objects of about 160 bytes
  *   orders     nested objects of 350 to 2,000 bytes, with optional fields, and some text that is escaped or not ASCII
@@ -25,6 +30,7 @@
  *
  *   --data LIST             logins, orders, or the path of a file with one JSON object per line; default logins,orders
  *   --better-sqlite3 PATH   the directory of that package, which is left out by default because it may need a compiler
+ *   --rocksdb-js PATH       the directory of the package @harperfast/rocksdb-js, which needs Node 22 or later; left out by default
  *   --baseline PATH         another built checkout of NoKV, which then takes part too
  *   --engines LIST          default all
  *   --workloads LIST        default all; they always run in the order above
@@ -39,17 +45,20 @@ import { ask, killAll, takeTurns } from '../lib/children.mjs';
 import { ROOT } from '../lib/nokv.mjs';
 import { inTemporaryDirectory, median, printTable } from '../lib/rounds.mjs';
 import { flagsOf, integerOf, namesOf, orUsage } from '../lib/usage.mjs';
-import { mustBeBuilt } from '../lib/ycsb.mjs';
+import { mustBeBuilt, rocksDbJsOf } from '../lib/ycsb.mjs';
 import { ENGINES } from './app-reads/engines.mjs';
 
 /** The unmeasured rounds of each workload, which fill the caches and compile the code. */
 const WARM_ROUNDS = { hot: 8, uniform: 3, page: 3, scan: 1, put: 5, batch: 3 };
 const WRITES = ['put', 'batch'];
+/** These packages take part only if the flag of the same name gives their directory. */
+const OPTIONAL = ['better-sqlite3', 'rocksdb-js'];
 const RIVALS = ['lmdb json', 'lmdb default'];
 
 const flags = flagsOf(import.meta.url, {
   data: { type: 'string', default: 'logins,orders' },
   'better-sqlite3': { type: 'string' },
+  'rocksdb-js': { type: 'string' },
   baseline: { type: 'string' },
   engines: { type: 'string' },
   workloads: { type: 'string' },
@@ -59,10 +68,14 @@ const flags = flagsOf(import.meta.url, {
 });
 const settings = orUsage(import.meta.url, () => {
   const sqlite = flags['better-sqlite3'];
-  const known = Object.keys(ENGINES).filter(
-    (name) => name !== 'better-sqlite3' || sqlite !== undefined,
-  );
-  const [dataSets, engines] = [flags.data.split(','), namesOf(flags, 'engines', known)];
+  const rocksDbJs = rocksDbJsOf(flags);
+  const dataSets = flags.data.split(',');
+  const engines = namesOf(flags, 'engines', Object.keys(ENGINES)).filter((name) => {
+    const flag = OPTIONAL.find((one) => name.startsWith(one));
+    if (flag === undefined || flags[flag] !== undefined) return true;
+    if (flags.engines === undefined) return false;
+    throw new RangeError(`the engine ${name} needs --${flag} PATH`);
+  });
   if (!dataSets.every((name) => ['logins', 'orders'].includes(name) || existsSync(name)))
     throw new RangeError('--data takes logins, orders, or the path of a file');
   const all = Object.keys(WARM_ROUNDS);
@@ -74,7 +87,15 @@ const settings = orUsage(import.meta.url, () => {
     integerOf(flags, 'cache-mb', 1, 4096),
     integerOf(flags, 'rounds', 1, 1000),
   ];
-  return { dataSets, engines, workloads, cacheMib, rounds, sqlite: resolve(sqlite ?? '.') };
+  return {
+    dataSets,
+    engines,
+    workloads,
+    cacheMib,
+    rounds,
+    rocksDbJs,
+    sqlite: resolve(sqlite ?? '.'),
+  };
 });
 
 const contenders = settings.engines.flatMap((engine) => [
@@ -129,8 +150,9 @@ async function compare(data, base) {
       await killAll([writer]);
       table[contender.name] = { 'disk MB': diskBytesOf(given.directory) / 1e6 };
       processes.set(contender.name, await start(given));
-      if (!settings.workloads.every((name) => WRITES.includes(name)))
-        await ask(processes.get(contender.name), { workload: 'short pages', round: 0 });
+      if (settings.workloads.every((name) => WRITES.includes(name))) continue;
+      for (const workload of ['short pages', 'every row'])
+        await ask(processes.get(contender.name), { workload, round: 0 });
     }
     let flushTimes;
     for (const workload of settings.workloads) {

@@ -1,5 +1,5 @@
 /**
- * Measures the YCSB workloads in NoKV, LMDB, LevelDB, Pebble and Badger in alternating rounds, and prints the medians.
+ * Measures the YCSB workloads in NoKV, LMDB, LevelDB, RocksDB, Pebble and Badger in alternating rounds, and prints the medians.
  * Needs a build and Go.
  *
  *   npm run bench:rivals
@@ -19,6 +19,7 @@
  *   --readers N         also measures NoKV with N reader threads
  *   --value-data KIND   random (default), or json, for which all engines use their default compression
  *   --against DIR       also measures another built checkout, on one thread, with owned gets and borrowed scans
+ *   --rocksdb-js PATH   also measures RocksDB; the directory of the package @harperfast/rocksdb-js, which needs Node 22 or later
  *   --without-go        leaves out Pebble and Badger
  *   --json              prints each table as one line of JSON
  *
@@ -27,7 +28,14 @@
 import { ROOT } from '../lib/nokv.mjs';
 import { alternate, inTemporaryDirectory, mapValues, printTable } from '../lib/rounds.mjs';
 import { flagsOf, integerOf, namesOf, orUsage } from '../lib/usage.mjs';
-import { buildGoProgram, mustBeBuilt, mustHaveGo, runGo, runNokv } from '../lib/ycsb.mjs';
+import {
+  buildGoProgram,
+  mustBeBuilt,
+  mustHaveGo,
+  rocksDbJsOf,
+  runGo,
+  runNokv,
+} from '../lib/ycsb.mjs';
 
 /**
  * Each part loads a new database. `columns` maps the workloads that it reports to their columns in the table. Workload C runs first,
@@ -41,8 +49,6 @@ const PARTS = {
   large: { workloads: 'C', columns: { C: 'C, 4 KiB' }, valueBytes: 4096, recordsShare: 1 / 4 },
 };
 const COLUMNS = ['load', 'A', 'B', 'C', 'D', 'E', 'F', 'C, 64 B', 'C, 4 KiB'];
-/** The engines for Node. The benchmark reads only owned values from them. */
-const NODE = ['lmdb', 'classic-level'];
 /** Pebble takes its memtables out of its cache, so it gets two of them on top of NoKV's 512 MiB. */
 const GO = { Pebble: ['--engine', 'pebble', '--cache-mb', 640], Badger: ['--engine', 'badger'] };
 const OTHER = 'other build';
@@ -56,6 +62,7 @@ const flags = flagsOf(import.meta.url, {
   readers: { type: 'string', default: '0' },
   'value-data': { type: 'string', default: 'random' },
   against: { type: 'string' },
+  'rocksdb-js': { type: 'string' },
   'without-go': { type: 'boolean', default: false },
   json: { type: 'boolean', default: false },
 });
@@ -67,6 +74,7 @@ const settings = orUsage(import.meta.url, () => {
     operations: integerOf(flags, 'operations', 100, 50_000_000),
     rounds: integerOf(flags, 'rounds', 1, 100),
     readers: integerOf(flags, 'readers', 0, 64),
+    rocksDbJs: rocksDbJsOf(flags),
     against: flags.against === undefined ? undefined : mustBeBuilt(flags.against),
   };
   if (!['random', 'json'].includes(flags['value-data']))
@@ -76,6 +84,8 @@ const settings = orUsage(import.meta.url, () => {
   return given;
 });
 
+/** The engines for Node. The benchmark reads only owned values from them. */
+const NODE = ['lmdb', 'classic-level', ...(settings.rocksDbJs === undefined ? [] : ['rocksdb-js'])];
 const NOKV = { NoKV: [] };
 if (settings.readers > 0)
   NOKV[`NoKV, --readers ${settings.readers}`] = ['--readers', settings.readers];
@@ -92,9 +102,9 @@ function argumentsOf({ workloads, valueBytes = 1000, recordsShare = 1, operation
 
 function contendersOf(part, goProgram) {
   const contenders = {};
-  const add = (name, run, program, args) => {
+  const add = (name, run, program, args, cwd) => {
     contenders[name] = async (directory) => {
-      const rows = await run(program, directory, [...argumentsOf(part), ...args]);
+      const rows = await run(program, directory, [...argumentsOf(part), ...args], cwd);
       const shown = rows.filter(({ workload }) => workload in part.columns);
       return Object.fromEntries(
         shown.map((row) => [part.columns[row.workload], Math.round(row.ops_per_sec) / 1000]),
@@ -105,7 +115,13 @@ function contendersOf(part, goProgram) {
     for (const [name, args] of Object.entries(NOKV))
       add(`${name}, ${mode}`, runNokv, ROOT, [...args, '--reads', mode]);
     for (const name of mode === 'owned' ? NODE : [])
-      add(`${name}, ${mode}`, runNokv, ROOT, ['--engines', name]);
+      add(
+        `${name}, ${mode}`,
+        runNokv,
+        ROOT,
+        ['--engines', name],
+        name === 'rocksdb-js' ? settings.rocksDbJs : undefined,
+      );
     for (const [name, args] of Object.entries(goProgram === undefined ? {} : GO))
       add(`${name}, ${mode}`, runGo, goProgram, mode === 'owned' ? [...args, '--keep'] : args);
   }

@@ -9,6 +9,7 @@ import { ClassicLevelEngine } from './engines/classic-level.js';
 import { LmdbEngine } from './engines/lmdb.js';
 import { loadModule } from './engines/load-module.js';
 import { NullEngine } from './engines/null-engine.js';
+import { RocksDbJsEngine } from './engines/rocksdb-js.js';
 import { RocksDbEngine } from './engines/rocksdb.js';
 import type { BenchMachine } from './machine.js';
 import { invalid } from './workloads.js';
@@ -20,13 +21,14 @@ export const ENGINE_NAMES = [
   'classic-level',
   'lmdb',
   'rocksdb',
+  'rocksdb-js',
   'null',
 ] as const;
 /** The last one is chosen by the address of a cluster. */
 export type EngineName = (typeof ENGINE_NAMES)[number] | 'cluster';
 
 /** Packages of their own, which may not be installed. */
-const RIVALS: readonly EngineName[] = ['classic-level', 'lmdb', 'rocksdb'];
+const RIVALS: readonly EngineName[] = ['classic-level', 'lmdb', 'rocksdb', 'rocksdb-js'];
 const WITHOUT_TRANSACTIONS: readonly EngineName[] = ['classic-level', 'rocksdb'];
 
 /** "nokv,lmdb,null", each once, in this order. @throws NokvError NOKV_INVALID. */
@@ -110,6 +112,8 @@ export async function makeEngine(
       return new LmdbEngine(moduleDirectory);
     case 'rocksdb':
       return new RocksDbEngine(machine, moduleDirectory);
+    case 'rocksdb-js':
+      return new RocksDbJsEngine(machine, moduleDirectory);
     case 'null':
       return new NullEngine(valueBytes);
     case 'cluster': {

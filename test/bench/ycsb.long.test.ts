@@ -6,6 +6,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import type { NokvError } from '../../src/base/errors.js';
 import { ClassicLevelEngine } from '../../src/bench/engines/classic-level.js';
 import { LmdbEngine } from '../../src/bench/engines/lmdb.js';
+import { RocksDbJsEngine } from '../../src/bench/engines/rocksdb-js.js';
 import { RocksDbEngine } from '../../src/bench/engines/rocksdb.js';
 import { NokvEngine } from '../../src/bench/engines/nokv.js';
 import type { BenchEngine } from '../../src/bench/engine.js';
@@ -233,19 +234,29 @@ describe('rivals', () => {
     ['classic-level', () => new ClassicLevelEngine(meter, '/')],
     ['lmdb', () => new LmdbEngine('/')],
   ];
-  // The add-on is no devDependency, because an install of nokv from Git would fetch it, and might compile it.
+  // These add-ons are no devDependencies, because an install of nokv from Git would fetch them, and might compile them.
+  const packages: Partial<Record<EngineName, string>> = {
+    rocksdb: 'rocksdb@5.2.1',
+    'rocksdb-js': '@harperfast/rocksdb-js@2.15.0',
+  };
+  if (IS_FULL || !runsHere('rocksdb-js'))
+    rivals.push(['rocksdb-js', () => new RocksDbJsEngine(meter, directory)]);
   if (IS_FULL || !runsHere('rocksdb'))
     rivals.push(['rocksdb', () => new RocksDbEngine(meter, directory)]);
 
   it.each(rivals)('%s runs every operation and loses nothing', async (name, make) => {
     if (!runsHere(name)) {
-      await expect(checkInstalled([name], '/')).rejects.toThrow('ends the process on this Node');
+      const problem = name === 'rocksdb' ? 'ends the process on this Node' : 'Node is too old';
+      await expect(checkInstalled([name], '/')).rejects.toThrow(problem);
       return;
     }
-    if (name === 'rocksdb')
-      await promisify(exec)('npm install --prefix . --ignore-scripts --no-audit rocksdb@5.2.1', {
-        cwd: directory,
-      });
+    if (name in packages)
+      await promisify(exec)(
+        `npm install --prefix . --ignore-scripts --no-audit ${packages[name]}`,
+        {
+          cwd: directory,
+        },
+      );
     await checkInstalled([name], directory);
     const rows = await runEngine(make(), settings({ workloads: parseWorkloads('AEF') }), {
       machine: meter,
@@ -257,6 +268,12 @@ describe('rivals', () => {
     expect(rows.every((found) => found.misses === 0)).toBe(true);
     expect(rows[3]?.scanItems).toBeGreaterThan(rows[3]!.scans);
     expect(rows[0]?.diskBytes).toBeGreaterThan(0);
+  });
+
+  it.runIf(runsHere('rocksdb-js'))('the hint for rocksdb-js names its package', async () => {
+    await expect(checkInstalled(['rocksdb-js'], '/')).rejects.toMatchObject({
+      hint: expect.stringContaining('"npm install @harperfast/rocksdb-js"'),
+    });
   });
 
   it('a missing package is named, with status 1', async () => {

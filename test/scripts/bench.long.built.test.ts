@@ -76,9 +76,10 @@ describe.runIf(IS_FULL)('the benchmarks', DRIVER_TIMEOUT, () => {
   });
 
   it('bench:app-reads reads and writes the same rows in NoKV and lmdb', async () => {
-    const engines = ['--engines', 'NoKV json,lmdb json'];
+    const engines = ['--engines', 'NoKV json,NoKV json cached,lmdb json'];
     const [rows = {}] = await tablesOf('app-reads --data orders --cache-mb 1', ...engines);
     const workloads = ['hot', 'uniform', 'page', 'scan', 'put', 'batch'];
+    expect(Object.keys(rows['lmdb / NoKV json cached'] ?? {})).toEqual(workloads);
     expect(Object.keys(rows['lmdb / NoKV json'] ?? {})).toEqual(workloads);
   });
 

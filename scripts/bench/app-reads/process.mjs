@@ -47,8 +47,10 @@ function sumOfGets(keys, from) {
   return sum;
 }
 
-function gets(draw) {
-  const keys = Array.from({ length: 20_000 * work }, () => keyOf(draw()));
+/** `draw` receives the number of the get, and returns that of its row. */
+function gets(draw, rows = 20_000 * work) {
+  const length = GETS_PER_TURN * Math.ceil(rows / GETS_PER_TURN);
+  const keys = Array.from({ length }, (_, i) => keyOf(draw(i)));
   const run = async () => {
     let sum = 0;
     for (let at = 0; at < keys.length; at += GETS_PER_TURN, await nextTurn())
@@ -96,6 +98,8 @@ function writes(random, share, rowsPerCall, call) {
 const WORKLOADS = {
   // V8 optimizes the code that opens a scan only after thousands of calls.
   'short pages': (random) => pagesOf(random, 8000, () => 3),
+  // This fills a cache that can hold the data, and maps all of lmdb's pages.
+  'every row': () => gets((i) => (i * 15_485_863) % count, count),
   hot: (random) => gets(() => zipfian(random)),
   uniform: (random) => gets(() => below(random, count)),
   page: (random) => pagesOf(random, 400 * work, () => 20 + below(random, 81)),

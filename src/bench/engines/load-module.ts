@@ -7,39 +7,48 @@ import { pathToFileURL } from 'node:url';
 import { NokvError } from '../../base/errors.js';
 import { platformFacts } from '../../env/process-facts.js';
 
-/** Packages whose native part ends the process when a later Node loads it, and the last one that can. */
+/** The packages of the engines that are not named like their package. */
+const PACKAGES = new Map([['rocksdb-js', '@harperfast/rocksdb-js']]);
+/** Engines whose native part ends the process when a later Node loads it, and the last one that can. */
 const LAST_NODE = new Map([['rocksdb', 20]]);
+/** Engines that do not support every Node that NoKV does, and the first one that they support. */
+const FIRST_NODE = new Map([['rocksdb-js', 22]]);
 
 /**
- * The exports of an installed package.
- * @throws NokvError NOKV_IO when it is not installed or its native part does not load.
+ * Returns the exports of the package of the engine `name`.
+ * @throws NokvError NOKV_IO when it is not installed, does not support this Node, or its native part does not load.
  */
 export async function loadModule(name: string, directory: string): Promise<unknown> {
   if (!runsHere(name)) {
-    const last = LAST_NODE.get(name);
-    throw new NokvError('NOKV_IO', `Cannot run engine ${name}: it ends the process on this Node`, {
-      hint: `Run it on Node ${last}, or leave it out of --engines`,
+    const first = FIRST_NODE.get(name);
+    const [problem, node] =
+      first === undefined
+        ? ['it ends the process on this Node', LAST_NODE.get(name)]
+        : ['this Node is too old for it', `${first} or later`];
+    throw new NokvError('NOKV_IO', `Cannot run engine ${name}: ${problem}`, {
+      hint: `Run it on Node ${node}, or leave it out of --engines`,
       details: { engine: name, node: platformFacts().nodeVersion },
     });
   }
+  const packageName = PACKAGES.get(name) ?? name;
   let failure: unknown;
   for (const base of [import.meta.url, pathToFileURL(`${directory}/`).href]) {
     try {
-      const path = createRequire(base).resolve(name);
+      const path = createRequire(base).resolve(packageName);
       return (await import(pathToFileURL(path).href)) as unknown;
     } catch (error) {
       failure ??= error;
     }
   }
   throw new NokvError('NOKV_IO', `Cannot run engine ${name}: the package does not load`, {
-    hint: `Install it beside nokv with "npm install ${name}", or leave it out of --engines`,
+    hint: `Install it beside nokv with "npm install ${packageName}", or leave it out of --engines`,
     details: { engine: name, reason: failure instanceof Error ? failure.message : String(failure) },
     cause: failure,
   });
 }
 
-/** False if loading the package would crash this version of Node. */
+/** False if the engine's package does not work in this version of Node. */
 export function runsHere(name: string): boolean {
   const major = Number.parseInt(platformFacts().nodeVersion.slice(1), 10);
-  return major <= (LAST_NODE.get(name) ?? Number.POSITIVE_INFINITY);
+  return major >= (FIRST_NODE.get(name) ?? 0) && major <= (LAST_NODE.get(name) ?? major);
 }

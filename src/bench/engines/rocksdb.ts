@@ -25,9 +25,10 @@ type RocksDbFunction = (location: string) => RocksDb;
 const CHUNK_BYTES = 4 * 1024 * 1024;
 const POLL_MS = 20;
 /** All are 0 when writes are neither stopped nor slowed down. */
-const THROTTLES = ['rocksdb.is-write-stopped', 'rocksdb.actual-delayed-write-rate'];
+export const THROTTLES = ['rocksdb.is-write-stopped', 'rocksdb.actual-delayed-write-rate'];
 /** All are 0 when nothing is left to do in the background. */
-const BACKGROUND = [
+export const BACKGROUND = [
+  ...THROTTLES,
   'rocksdb.mem-table-flush-pending',
   'rocksdb.num-running-flushes',
   'rocksdb.compaction-pending',
@@ -111,22 +112,25 @@ export class RocksDbEngine implements BenchEngine {
   }
 
   unthrottled(): Promise<void> {
-    return this.#untilZero(THROTTLES);
+    return untilZero(this.#machine, THROTTLES, (name) => this.#db.getProperty(name));
   }
 
   idle(): Promise<void> {
-    return this.#untilZero([...THROTTLES, ...BACKGROUND]);
-  }
-
-  async #untilZero(properties: readonly string[]): Promise<void> {
-    while (properties.some((name) => Number(this.#db.getProperty(name)) > 0)) {
-      await this.#machine.sleep(POLL_MS);
-    }
+    return untilZero(this.#machine, BACKGROUND, (name) => this.#db.getProperty(name));
   }
 
   close(): Promise<void> {
     return promised<void>((callback) => this.#db.close(callback));
   }
+}
+
+/** Resolves when none of these properties of RocksDB is above 0. */
+export async function untilZero(
+  machine: BenchMachine,
+  properties: readonly string[],
+  read: (name: string) => unknown,
+): Promise<void> {
+  while (properties.some((name) => Number(read(name)) > 0)) await machine.sleep(POLL_MS);
 }
 
 function promised<Result>(call: (callback: Callback<Result>) => void): Promise<Result> {
