@@ -5,7 +5,7 @@ import { shellWord } from '../base/text/shell-word.js';
 import { Bundle } from '../cli/doctor/bundle.js';
 import { toggle } from '../cli/flags/flag-builders.js';
 import { diagnoseCluster } from '../diagnose/checks/cluster-checks.js';
-import { backupLines, diagnosisLines } from '../cli/doctor/diagnosis-text.js';
+import { backupLines, diagnosisLines, forPipe } from '../cli/doctor/diagnosis-text.js';
 import { type Diagnosis, errorOf } from '../diagnose/checks/diagnosis.js';
 import { diagnoseProcess } from '../diagnose/checks/process-checks.js';
 import { alarmTexts } from '../rpc/messages/alarm-text.js';
@@ -55,9 +55,12 @@ export default class Doctor extends InspectingCommand<typeof Doctor> {
     const mayColor = !this.flags['no-color'] && !process.env['NO_COLOR'];
     const backups = this.jsonEnabled() ? [] : backupLines(diagnosis, mayColor && this.isTerminal);
     // Scripts read the piped output, and cron mails whatever is on standard error. Both therefore stay as they were released.
-    if (!this.isTerminal && process.stderr.isTTY) for (const line of backups) this.note(line);
+    const [printed, leftOut] =
+      this.isTerminal || this.jsonEnabled() ? [diagnosis, []] : forPipe(diagnosis);
+    if (!this.isTerminal && process.stderr.isTTY)
+      for (const line of [...backups, ...leftOut]) this.note(line);
     const shown = this.isTerminal ? backups : [];
-    const lines = this.jsonEnabled() ? [] : diagnosisLines(diagnosis, mayColor, shown);
+    const lines = this.jsonEnabled() ? [] : diagnosisLines(printed, mayColor, shown);
     for (const line of lines) await this.output.exactLine(line);
     await this.output.flush();
     const error = errorOf(diagnosis);

@@ -49,6 +49,19 @@ describe('nokv doctor', () => {
       .toMatch(/1 store, 1 region, control plane: up\n\nhealthy\n$/);
   });
 
+  it('notes a small cache in JSON, and leaves the piped text and the status alone', async () => {
+    const cache = { block: { repeatedMisses: 0 }, rows: { hits: 10_000, misses: 10_000 } };
+    const server = await startMetricsServer({ stats: () => ({ cache }) });
+    onTestFinished(() => server.close());
+    const command = `nokv doctor --expvar ${server.url}`;
+    const { stdout } = await run(command);
+    cache.block.repeatedMisses = 6000;
+    expect(await run(command)).toMatchObject({ status: 0, stdout, stderr: '' });
+    expect(JSON.parse((await run(`${command} --json`)).stdout)).toMatchObject({
+      data: { is_healthy: true, findings: [{ id: 'cache-small', severity: 'note' }] },
+    });
+  });
+
   it('ends with status 4 for a process in trouble, and its commands run', async () => {
     const server = await startMetricsServer({
       stats: () => ({ compaction: { last_error: 'EIO', max_score: 3 } }),

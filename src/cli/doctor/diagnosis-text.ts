@@ -13,6 +13,16 @@ const UNKNOWN_LAG = {
   process: 'not known to this process',
 } as const;
 
+/** Tuning advice for a healthy process. It must not change the text that scripts read and that cron mails. */
+const TERMINAL_ONLY: readonly string[] = ['cache-small'];
+
+/** Returns the diagnosis as piped text shows it, and the lines of the findings that are left out. */
+export function forPipe(diagnosis: Diagnosis): [piped: Diagnosis, leftOut: string[]] {
+  const leftOut = diagnosis.findings.filter(({ id }) => TERMINAL_ONLY.includes(id));
+  const findings = diagnosis.findings.filter((finding) => !leftOut.includes(finding));
+  return [{ ...diagnosis, findings }, leftOut.flatMap((finding) => findingLines(finding, false))];
+}
+
 /** Colors are used only if `mayColor` is true and the terminal supports them. `afterOverview` are lines that precede the findings. */
 export function diagnosisLines(
   diagnosis: Diagnosis,

@@ -1,6 +1,11 @@
 /** Derives the doctor's findings from the stats of a process, without I/O. The thresholds match monitoring/nokv-rules.yml. */
 import { shellWord } from '../../base/text/shell-word.js';
-import { formatBytes, formatCountOf, formatDuration } from '../../base/text/units.js';
+import {
+  formatBytes,
+  formatCountOf,
+  formatDuration,
+  formatPercent,
+} from '../../base/text/units.js';
 import {
   listAt,
   numberAt,
@@ -46,6 +51,10 @@ const SYNC_MS_MAX = 524.288;
 /** With fewer syncs, the 99th percentile is meaningless. */
 const SYNC_COUNT_MIN = 100;
 const READER_AGE_MS_MAX = 3_600_000;
+/** A larger cache pays if the repeated misses reach this number, this share of the gets, and this average rate. */
+const REPEATED_MISSES_MIN = 5000;
+const REPEATED_MISSES_SHARE_MIN = 0.05;
+const REPEATED_MISSES_PER_SECOND_MIN = 10;
 
 const BEHIND = 'If it lasts, write less, or give the process a faster disk or more cores.';
 const ASK_CLUSTER =
@@ -75,6 +84,18 @@ const RENEW =
 
 const tooOld = (ageMs: number): string | false =>
   ageMs > READER_AGE_MS_MAX && `open for ${formatDuration(ageMs)}`;
+
+const repeatedMisses: Rule['evidence'] = (at) => {
+  const misses = at('cache.block.repeatedMisses');
+  const gets = at('cache.rows.hits') + at('cache.rows.misses');
+  return (
+    misses >= REPEATED_MISSES_MIN &&
+    misses >= REPEATED_MISSES_SHARE_MIN * gets &&
+    misses >= (REPEATED_MISSES_PER_SECOND_MIN * at('uptime_ms')) / 1000 &&
+    `about ${formatPercent(Math.min(misses, gets), gets)} of ${formatCountOf(gets, 'get')} since the start read a block again ` +
+      `that the full cache of ${formatBytes(at('cache.block.budgetBytes'))} had not kept`
+  );
+};
 
 const RULES: readonly Rule[] = [
   {
@@ -164,6 +185,14 @@ const RULES: readonly Rule[] = [
     evidence: (at) => tooOld(at('txn.oldest_age_ms')),
     advice:
       'Commit or roll back every transaction. The option transactionTimeoutMs ends forgotten ones.',
+  },
+  {
+    id: 'cache-small',
+    severity: 'note',
+    summary: 'A larger cache would make gets faster.',
+    evidence: repeatedMisses,
+    advice: 'If the machine has memory to spare, double the option cacheBytes, and check again.',
+    command: 'stats',
   },
   {
     id: 'hot-key-refused',

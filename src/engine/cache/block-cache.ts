@@ -93,6 +93,11 @@ export interface BlockCacheStats {
   /** Blocks too large for a slot, and all of them when the budget is 0. */
   readonly rejected: number;
   readonly chunksMoved: number;
+  /**
+   * An estimate of the gets that missed the full cache, and that half as much memory again would have served. It is based on the
+   * gets that read a block which an earlier get had recently read. Scans do not count.
+   */
+  readonly repeatedMisses?: number;
   readonly resident: ResidencyStats;
 }
 
@@ -298,7 +303,8 @@ export class BlockCache implements ChunkLender {
     this.#touched = NONE;
     this.#missed = 0;
     if (touched !== NONE) preference.countHit(this.#chunks.length);
-    else if (missed !== 0) preference.countMiss(this.#chunks.length, missed, this.#missedBytes);
+    else if (missed !== 0)
+      preference.countMiss(this.#chunks.length, missed, this.#missedBytes, !this.hasRoom);
     else return;
     if (!preference.prefersRows || this.hasRoom) return;
     if (touched === NONE) {
@@ -356,6 +362,7 @@ export class BlockCache implements ChunkLender {
       evictions: this.#evictions,
       rejected: this.#rejected,
       chunksMoved: this.#chunksMoved,
+      repeatedMisses: Math.round(this.#preference.repeatedMisses),
       resident: this.residency.stats(),
     };
   }

@@ -28,6 +28,10 @@ export class RowPreference {
   prefersRows = false;
   /** If true, rows may take only their first chunk from blocks. */
   needsBlocks = false;
+  /** See `BlockCacheStats.repeatedMisses`. */
+  repeatedMisses = 0;
+  /** The blocks of the last few misses. Gets in key order miss each block twice in short order, whatever the size of the cache. */
+  readonly #justMissed = new GhostList(16);
   #mayGrant = false;
   readonly #rows: Pick<RowCache, 'earlyHits' | 'chunkCount'>;
   readonly #chunkBytes: number;
@@ -54,9 +58,16 @@ export class RowPreference {
   }
 
   /** Like `countHit`, for a lookup that has read the block with this fingerprint and size from its file. */
-  countMiss(chunks: number, print: number, blockBytes: number): void {
+  countMiss(chunks: number, print: number, blockBytes: number, isFull: boolean): void {
     const missed = this.#missed;
-    if (missed.take(print)) this.#demand += this.#chunkBytes / (missed.capacity * blockBytes);
+    const isImmediate = this.#justMissed.take(print);
+    this.#justMissed.add(print);
+    if (missed.take(print)) {
+      this.#demand += this.#chunkBytes / (missed.capacity * blockBytes);
+      // Smaller blocks fill less than half of the cache, so each of their repeats stands for up to four.
+      if (isFull && !isImmediate)
+        this.repeatedMisses += Math.min(4, BYTES_PER_GHOST / 2 / blockBytes);
+    }
     missed.add(print);
     if (++this.#lookups === PERIOD_LOOKUPS) this.#decide(chunks);
   }
