@@ -250,6 +250,10 @@ describe('rivals', () => {
       await expect(checkInstalled([name], '/')).rejects.toThrow(problem);
       return;
     }
+    if (name === 'rocksdb-js')
+      await expect(checkInstalled([name], '/')).rejects.toMatchObject({
+        hint: expect.stringContaining('"npm install @harperfast/rocksdb-js"'),
+      });
     if (name in packages)
       await promisify(exec)(
         `npm install --prefix . --ignore-scripts --no-audit ${packages[name]}`,
@@ -268,12 +272,6 @@ describe('rivals', () => {
     expect(rows.every((found) => found.misses === 0)).toBe(true);
     expect(rows[3]?.scanItems).toBeGreaterThan(rows[3]!.scans);
     expect(rows[0]?.diskBytes).toBeGreaterThan(0);
-  });
-
-  it.runIf(runsHere('rocksdb-js'))('the hint for rocksdb-js names its package', async () => {
-    await expect(checkInstalled(['rocksdb-js'], '/')).rejects.toMatchObject({
-      hint: expect.stringContaining('"npm install @harperfast/rocksdb-js"'),
-    });
   });
 
   it('a missing package is named, with status 1', async () => {
