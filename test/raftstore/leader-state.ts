@@ -100,7 +100,7 @@ export class LeaderState {
     const draft = new EntryDraft(version, this.env.clock.nowMs());
     const writes = new WriteEvaluator(this.reader, proposals, this.#view);
     const result = evaluate({ db, region, draft, writes, locks: this.#view, limits: LIMITS });
-    const { timeMs, commands, operations, changes } = draft;
+    const { timeMs, commands, operations, changes, names } = draft;
     const entry = {
       rangeVersion: 4,
       version,
@@ -111,7 +111,7 @@ export class LeaderState {
       operations,
     };
     const data = new Uint8Array(1);
-    proposals.add({ data, entry, changes, waiters: [], names: [], index: 0, term: 2 });
+    proposals.add({ data, entry, changes, waiters: [], names, index: 0, term: 2 });
     proposals.place([new Entry(ENTRY_NORMAL, 2, region.applied + proposals.count, data)]);
     return result;
   }

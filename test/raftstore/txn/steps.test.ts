@@ -1,7 +1,7 @@
 /** The steps of the two-phase commit at the leader of one region. Each boundary is tested from both sides. */
 import { describe, expect, it } from 'vitest';
 import { timestampOf } from '../../../src/base/time/timestamp.js';
-import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
+import { commitRecordsOf, FAMILY_DEFAULT, locksOf } from '../../../src/engine/key.js';
 import { checkTxnStatus } from '../../../src/raftstore/txn/check-txn-status.js';
 import { commit } from '../../../src/raftstore/txn/commit.js';
 import { heartbeat } from '../../../src/raftstore/txn/heartbeat.js';
@@ -9,6 +9,7 @@ import { LOCK_TTL_MS, prewrite } from '../../../src/raftstore/txn/prewrite.js';
 import { readCommitRecord, type TxnContext } from '../../../src/raftstore/txn/resolve-lock.js';
 import { rollback } from '../../../src/raftstore/txn/rollback.js';
 import type { Write } from '../../../src/raftstore/write/write-evaluator.js';
+import type { PrewriteCall } from '../../../src/rpc/messages/txn.js';
 import { text, utf8 } from '../../utf8.js';
 import {
   type LeaderState,
@@ -47,6 +48,13 @@ function write(leader: LeaderState, fields: Partial<Write>): number | string {
     ),
   );
 }
+
+const prewriteOf = (transaction: typeof ID, key: string): PrewriteCall => ({
+  kind: 'prewrite',
+  transaction,
+  conditions: [],
+  operations: [put(key, 'new')],
+});
 
 const recordOf = (leader: LeaderState) =>
   leader.propose(nextVersion(leader), (context) => readCommitRecord(context, ID));
@@ -173,6 +181,65 @@ describe.each([
     },
   );
 
+  it('a secondary lock writes nothing if its own version and that of its key equal commitTs', async () => {
+    await using leader = await openLeader();
+    leader.propose(START + 5, (context) => {
+      const { writes, draft, region } = context;
+      writes.evaluate({ conditions: [], operations: [put('a', 'other')] }, draft, region);
+      prewrite(context, prewriteOf(SECONDARY, 'a'));
+    });
+    await settle(leader);
+    expect(run(leader, commit, stepOf(SECONDARY, START + 5))).toBe('committed');
+    expect([await valueOf(leader), leader.locks.size]).toEqual(['other', 0]);
+  });
+
+  it('each lock of a commit is judged by its own version', async () => {
+    await using leader = await openLeader();
+    leader.lock(START + 1, SECONDARY, 'a', 'c');
+    await leader.apply();
+    leader.write(START + 6, put('b', 'other'), put('d', 'other'));
+    leader.lock(START + 7, SECONDARY, 'b', 'd');
+    await settle(leader);
+    expect(run(leader, commit, stepOf(SECONDARY, START + 5))).toBe('committed');
+    const values = [];
+    for (const key of 'abcd') values.push(await valueOf(leader, key));
+    expect(values).toEqual(['new', 'other', 'new', 'other']);
+  });
+
+  it('a commit resolves a lock that was added to the only applied one', async () => {
+    await using leader = await openLeader();
+    leader.lock(START + 1, SECONDARY, 'a');
+    await leader.apply();
+    leader.lock(START + 2, SECONDARY, 'b');
+    await settle(leader);
+    run(leader, commit, stepOf(SECONDARY, START + 5));
+    expect([await valueOf(leader, 'a'), await valueOf(leader, 'b')]).toEqual(['new', 'new']);
+  });
+
+  it('a repeated commit leaves the next lock of the key alone', async () => {
+    await using leader = await openLeader();
+    leader.lock(START + 1, SECONDARY, 'a');
+    await leader.apply();
+    run(leader, commit, stepOf(SECONDARY, START + 2));
+    leader.lock(START + 4, transactionOf(START + 3), 'a');
+    await settle(leader);
+    run(leader, commit, stepOf(SECONDARY, START + 2));
+    expect([await valueOf(leader), leader.locks.oldest]).toEqual(['new', START + 3]);
+  });
+
+  it('a commit record decides only the transaction with its primary key', async () => {
+    await using leader = await openLeader();
+    const forged = transactionOf(START, 'b');
+    leader.lock(START + 1, ID, 'a');
+    const states: string[] = leader.propose(START + 6, (context) => [
+      rollback(context, stepOf(forged)).state,
+      commit(context, stepOf(ID, START + 5)).state,
+    ]);
+    await settle(leader);
+    states.push(...[forged, ID].map((id) => run(leader, checkTxnStatus, stepOf(id))));
+    expect(states).toEqual(['rolled-back', 'committed', 'rolled-back', 'committed']);
+  });
+
   const key = utf8('c');
   const readOf = <Rows>(rows: Rows, since = TS + 100, expiresAt = 0) => ({
     unchanged: [{ family, rows, since, expiresAt }],
@@ -221,15 +288,7 @@ describe.each([
 it('sees the earlier steps of the same entry', async () => {
   await using leader = await openLeader();
   const lock = (context: TxnContext, transaction: typeof ID) =>
-    resultOrCode(
-      () =>
-        prewrite(context, {
-          kind: 'prewrite',
-          transaction,
-          conditions: [],
-          operations: [put('a', 'new')],
-        }).kind,
-    );
+    resultOrCode(() => prewrite(context, prewriteOf(transaction, 'a')).kind);
   const results = leader.propose(START + 5, (context) => [
     lock(context, ID),
     lock(context, transactionOf(START + 1)),
@@ -238,6 +297,21 @@ it('sees the earlier steps of the same entry', async () => {
     lock(context, ID),
   ]);
   expect(results).toEqual(['prewrite', LOCKED, 'committed', 'committed', 'NOKV_CONFLICT']);
+  expect(await valueOf(leader)).toBe('new');
+});
+
+it('finds locks and commit records in flight without indexing their rows', async () => {
+  await using leader = await openLeader();
+  const { proposals } = leader;
+  const indexed = () =>
+    [family, locksOf(family), commitRecordsOf(family)].map(
+      (one) => proposals.row(one, utf8('a')) !== undefined,
+    );
+  leader.lock(START + 1, ID, 'a');
+  expect(indexed()).toEqual([false, false, false]);
+  run(leader, commit, stepOf(ID, START + 2));
+  expect(indexed()).toEqual([true, false, false]);
+  expect(recordOf(leader)).toEqual({ startTs: START, commitTs: START + 2 });
   expect(await valueOf(leader)).toBe('new');
 });
 
