@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { Timestamps } from '../../src/client/routing/timestamps.js';
+import { TurnOutbox } from '../../src/rpc/net/turn-outbox.js';
 import { SimulatedWorld } from '../simulated-world.js';
 
 it('Timestamps respects the deadline of each caller, even if callers share a turn', async () => {
@@ -34,7 +35,9 @@ it('Timestamps take neither a steadily slow PD nor a blocked event loop for an o
   const { clock } = world.clientEnv();
   let [delayMs, blockedMs] = [0, 0];
   const request = (): Promise<number> => clock.sleep(delayMs).then(() => 1);
-  const timestamps = new Timestamps(clock, request, () => clock.monotonicMs() - blockedMs);
+  const timestamps = new Timestamps(clock, request, {
+    awakeMs: () => clock.monotonicMs() - blockedMs,
+  });
   const hasWaited = async (ms: number, whileBlockedMs = 0): Promise<boolean> => {
     const before = timestamps.waitEndedMs;
     delayMs = ms;
@@ -46,4 +49,25 @@ it('Timestamps take neither a steadily slow PD nor a blocked event loop for an o
   expect([await hasWaited(5000), await hasWaited(400)]).toEqual([true, true]);
   for (let i = 0; i < 3; i++) await hasWaited(400);
   expect([await hasWaited(400), await hasWaited(1000)]).toEqual([false, true]);
+});
+
+it('Timestamps never let a caller join a request that has been built for a flush', async () => {
+  const world = new SimulatedWorld(4);
+  const { clock } = world.clientEnv();
+  const outbox = new TurnOutbox(clock);
+  const counts: number[] = [];
+  const request = async ({ count }: { count: number }): Promise<number> => {
+    const first = 100 * counts.push(count);
+    await clock.sleep(10);
+    return first;
+  };
+  const timestamps = new Timestamps(clock, request, {
+    beforeFlush: (task) => outbox.beforeFlush(task),
+  });
+  const next = (): Promise<number> => timestamps.next(0, Infinity);
+  const calls = [next(), next()];
+  outbox.beforeFlush(() => calls.push(next()));
+  await world.pass(5);
+  calls.push(next());
+  expect(await world.settled(Promise.all(calls))).toEqual([100, 101, 200, 300]);
 });
