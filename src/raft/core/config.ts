@@ -47,7 +47,8 @@ export interface RaftConfig {
   readonly stepDownOnRemoval?: boolean;
   /**
    * The leader sends no message only to announce a new commit index. Followers learn the index from the next append, or at the
-   * leader's next tick. The first entry of a term, conf changes and urgent proposals are still announced at once. Default false.
+   * leader's next tick. The first entry of a term, conf changes and urgent proposals are still announced at once. The leader also
+   * checks for lost appends only after a periodic heartbeat, and not after each heartbeat of a read. Default false.
    */
   readonly lazyCommitBroadcast?: boolean;
   /**

@@ -124,6 +124,48 @@ describe('readIndex', () => {
   });
 });
 
+describe('an unacknowledged append under constant reads', () => {
+  /** Node 3 has lost an append. */
+  function afterLoss(lazyCommitBroadcast: boolean) {
+    const cluster = new Cluster(3, { lazyCommitBroadcast });
+    cluster.elect(1);
+    cluster.isDropped = ({ type, to }) => type === MSG_APP && to === 3;
+    cluster.node(1).propose(utf8('lost'));
+    cluster.settle();
+    cluster.isDropped = () => false;
+    cluster.sent.length = 0;
+    const sent = (type: number) => cluster.sent.filter((m) => m.type === type && m.to === 3);
+    return { cluster, sent };
+  }
+
+  it('is repeated after the next periodic heartbeat, and not after those of the reads', () => {
+    const { cluster, sent } = afterLoss(true);
+    for (const context of ['a', 'b']) {
+      cluster.node(1).readIndex(utf8(context));
+      cluster.settle();
+    }
+    expect(cluster.member(1).reads).toHaveLength(2);
+    expect(sent(MSG_APP)).toEqual([]);
+    cluster.node(1).readIndex(utf8('c'));
+    cluster.node(1).tick();
+    cluster.settle();
+    expect(sent(MSG_HEARTBEAT).map(({ context }) => context.length > 0)).toEqual([
+      true,
+      true,
+      true,
+      true,
+    ]);
+    expect(texts(cluster.member(3).applied)).toEqual(['lost']);
+  });
+
+  it('is repeated after any heartbeat without lazyCommitBroadcast, as in etcd', () => {
+    const { cluster } = afterLoss(false);
+    cluster.node(1).readIndex(utf8('a'));
+    cluster.settle();
+    expect(texts(cluster.member(3).applied)).toEqual(['lost']);
+  });
+});
+
 describe('propose', () => {
   it('drops proposals above the limit on uncommitted bytes, but never the first', () => {
     const cluster = new Cluster(3, { uncommittedBytesMax: 10 });
