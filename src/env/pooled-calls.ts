@@ -3,8 +3,10 @@
  * syncs. A thread whose disk may hang therefore makes these calls itself. Their callbacks are asynchronous in either case.
  *
  * The calls for which a database waits bypass a saturated pool (pool-bypass.ts). `writeAt` serves only backups.
+ * A server has no application beside it, so it probes the pool only while its own calls could fill it, as reads of a slow disk do.
  */
-import { closeSync, fdatasyncSync, fsyncSync, readFileSync, write, writeSync } from 'node:fs';
+import { closeSync, fdatasyncSync, fsyncSync, read, readFileSync, write, writeSync } from 'node:fs';
+import { poolThreads } from './node-host.js';
 import { callInPool, PoolBypass } from './pool-bypass.js';
 import type { FsCall } from './workers/spare-threads.js';
 import { workerThreads } from './workers/worker-threads.js';
@@ -16,10 +18,22 @@ const CAN_BYPASS = process.versions['bun'] === undefined && !('Deno' in globalTh
 
 let isPoolAvoided = false;
 let bypass: PoolBypass | undefined;
+/** The calls of this module that have not ended. */
+let unfinished = 0;
+/** A call goes to the pool without a probe while fewer calls than this are unfinished. */
+let unprobedMax = 0;
 
 /** From now on, the functions of this module block the calling thread. */
 export function avoidThreadPool(): void {
   isPoolAvoided = true;
+}
+
+/**
+ * Declares that only NoKV uses the thread pool of this process. Half of the threads are left for name lookups and password hashes, which
+ * do not pass through this module.
+ */
+export function claimThreadPool(): void {
+  unprobedMax = (poolThreads() ?? 4) >> 1;
 }
 
 /** `isRapid` means that the file's last syncs have followed each other closely. */
@@ -43,6 +57,18 @@ export function closeLater(descriptor: number, callback: () => void): void {
   else callInPool({ name: 'close', args: [descriptor], callback });
 }
 
+/** Always reads in the pool, because its callers must not block. */
+export function readAt(
+  descriptor: number,
+  target: Uint8Array,
+  start: number,
+  length: number,
+  position: number,
+  callback: Callback<number>,
+): void {
+  read(descriptor, target, start, length, position, counted(callback));
+}
+
 export function writeAt(
   descriptor: number,
   bytes: Uint8Array,
@@ -50,7 +76,7 @@ export function writeAt(
   callback: Callback<number>,
 ): void {
   if (isPoolAvoided) block(() => writeSync(descriptor, bytes, 0, bytes.length, position), callback);
-  else write(descriptor, bytes, 0, bytes.length, position, callback);
+  else write(descriptor, bytes, 0, bytes.length, position, counted(callback));
 }
 
 export function readText(path: string, callback: Callback<string>): void {
@@ -64,9 +90,19 @@ function submit<T>(
   callback: Callback<T>,
   isRapid = false,
 ): void {
-  const call = { name, args, callback: callback as FsCall['callback'] };
-  if (CAN_BYPASS) (bypass ??= new PoolBypass()).run(call, isRapid);
+  const mayBeFull = unfinished >= unprobedMax;
+  const call = { name, args, callback: counted(callback) as FsCall['callback'] };
+  if (CAN_BYPASS && mayBeFull) (bypass ??= new PoolBypass()).run(call, isRapid);
   else callInPool(call);
+}
+
+/** If Node refuses a read or write at once, the count stays too high, which only causes probes. */
+function counted<T>(callback: Callback<T>): Callback<T> {
+  unfinished++;
+  return (error, result) => {
+    unfinished--;
+    callback(error, result);
+  };
 }
 
 function block<T>(call: () => T, callback: Callback<T>): void {

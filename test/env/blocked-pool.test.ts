@@ -14,6 +14,8 @@ describe.runIf(hasPosix('FIFOs'))('a blocked thread pool', () => {
     ['leaves the error of a sync intact', 'error', expect.stringMatching(/^(EINVAL|ENOTSUP)$/)],
     ['runs the sync later if no thread can start', 'no threads', 'synced'],
     ['fails the sync of a thread that dies, and only that one', 'dying thread', ['EIO', 'synced']],
+    ['is not looked for by a server that only syncs', 'requests of a server', 5],
+    ['delays no sync of a server whose own reads have blocked it', 'reads of a server', 'synced'],
   ])('%s', async (_, scenario, expected: unknown) => {
     const args = [
       bundleFixture('blocked-pool', temporaryDirectory()),
