@@ -30,7 +30,10 @@
  *   --operations LIST   a list of the operations above; default: the first four
  *   --regions N         default: 3. With 1, there is no control plane and no transfer-100
  *   --spread            all nodes lead equally many regions; otherwise one leads all, as one member of etcd does
- *   --connections N     connections that all clients share, as in a program that connects once; by default each client has its own
+ *   --connections LIST  the numbers of connections that all clients share, for both stores. 1 is a program that connects once, and the
+ *                       default, 0, gives each client its own
+ *   --warm-up-seconds N how long 64 clients load the servers before each of the first four operations is measured. A lone client
+ *                       would otherwise measure code that V8 has not optimized yet; default: 10
  *   --warm-seconds N    how long the clients of the first four operations run before each measurement; default: 3
  *   --json              prints one line per measurement
  *
@@ -56,6 +59,7 @@ import { orUsage } from '../lib/usage.mjs';
 const OPERATIONS = ['put', 'get', 'transfer-0', 'transfer-100'];
 const HOT_OPERATIONS = ['counter', 'counter-txn', 'burst', 'burst-2', 'queue'];
 const PIPELINES = ['pipeline-put', 'pipeline-add', 'pipeline-keys'];
+const WARM_UP_CLIENTS = 64;
 
 const flags = orUsage(import.meta.url, () => {
   const { values } = parseArgs({
@@ -66,6 +70,7 @@ const flags = orUsage(import.meta.url, () => {
       spread: { type: 'boolean', default: false },
       connections: { type: 'string', default: '0' },
       seconds: { type: 'string', default: '10' },
+      'warm-up-seconds': { type: 'string', default: '10' },
       'warm-seconds': { type: 'string', default: '3' },
       rounds: { type: 'string', default: '3' },
       etcd: { type: 'string', default: 'etcd' },
@@ -88,6 +93,10 @@ const flags = orUsage(import.meta.url, () => {
   const isPipelined = values.operations.split(',').every((one) => PIPELINES.includes(one));
   if (!isPipelined && (values.baseline !== undefined || values['latency-ms'] !== '0'))
     throw new RangeError('--baseline and --latency-ms apply only to the pipelines');
+  if (!/^\d+(,\d+)*$/.test(values.connections))
+    throw new RangeError('--connections must be a list of whole numbers');
+  if (!/^\d+$/.test(values['warm-up-seconds']))
+    throw new RangeError('--warm-up-seconds must be a whole number');
   if (!/^([1-9]\d*|distinct)$/.test(values['overload-keys']))
     throw new RangeError('--overload-keys must be a positive number or "distinct"');
   return values.overload === undefined
@@ -134,8 +143,7 @@ async function startNokv(directory = 'nokv') {
   if (cluster.problem !== undefined) throw new Error(cluster.problem);
   const pids = cluster.nodes.map((node) => node.process.pid);
   const addresses = cluster.addresses.join(',');
-  const load = (operation, clients, seconds, ...checkout) => {
-    const connections = connectionsOf(clients);
+  const load = (operation, { clients, connections }, seconds, ...checkout) => {
     const other = HOT_OPERATIONS.includes(operation) ? 'nokv-hot-key' : 'nokv-load';
     const script = PIPELINES.includes(operation) ? 'nokv-pipeline' : other;
     const args = [addresses, operation, clients, seconds, connections, regions].map(String);
@@ -173,22 +181,28 @@ async function startEtcd() {
     return start(flags.etcd, [...args, '--initial-cluster', members]);
   });
   const endpoints = ports.map((port) => `127.0.0.1:${port}`).join(',');
-  const load = (operation, clients, seconds) => {
+  const load = (operation, { clients, connections }, seconds) => {
     const own = operation.startsWith('transfer') ? 'transfer' : operation;
-    return run(program, [endpoints, own, clients, seconds, connectionsOf(clients)].map(String));
+    return run(program, [endpoints, own, clients, seconds, connections].map(String));
   };
   await untilReady(load);
   return { name: 'etcd', pids, load };
 }
 
-const connectionsOf = (clients) => Math.min(clients, Number(flags.connections) || clients);
+/** Returns each distinct way in which --connections connects this many clients. */
+function callersOf(clients) {
+  const counts = flags.connections
+    .split(',')
+    .map((one) => Math.min(clients, Number(one) || clients));
+  return [...new Set(counts)].map((connections) => ({ clients, connections }));
+}
 
 /** Waits until a short run of each operation succeeds. */
 async function untilReady(load) {
   for (let attempt = 1; ; attempt++) {
     try {
       for (const operation of operations)
-        load(/^(burst|queue)/.test(operation) ? 'counter-txn' : operation, 4, 1);
+        load(/^(burst|queue)/.test(operation) ? 'counter-txn' : operation, callersOf(4)[0], 1);
       return;
     } catch (error) {
       if (attempt === 20) throw error;
@@ -197,20 +211,29 @@ async function untilReady(load) {
   }
 }
 
+/** Puts each server under heavy load, so that the measurements do not depend on their order. */
+function warmUp(servers, operation) {
+  const warmUpSeconds = Number(flags['warm-up-seconds']);
+  if (warmUpSeconds === 0 || !OPERATIONS.includes(operation)) return;
+  process.env.WARM_SECONDS = '0';
+  const callers = { clients: WARM_UP_CLIENTS, connections: WARM_UP_CLIENTS };
+  for (const { load } of servers) load(operation, callers, warmUpSeconds);
+}
+
 /** Measures an operation on each server, and reports the median round. */
-function measure(servers, operation, clients) {
+function measure(servers, operation, callers) {
   process.env.WARM_SECONDS = flags['warm-seconds'];
   const found = new Map(servers.map(({ name }) => [name, []]));
   for (let round = 0; round < Number(flags.rounds); round++) {
     for (const { name, pids, load } of servers) {
       const used = meterOf(pids);
-      const result = JSON.parse(load(operation, clients, seconds));
+      const result = JSON.parse(load(operation, callers, seconds));
       const { total, busiest } = used();
       const each = (cpu) => Math.round((1e6 * cpu) / (result.done ?? result.per_second * seconds));
       found.get(name).push({ ...result, cpu_us: each(total), thread_us: each(busiest) });
     }
   }
-  const row = { operation, clients };
+  const row = { operation, ...callers };
   for (const [name, results] of found) {
     results.sort((a, b) => a.per_second - b.per_second);
     row[name] = results[Math.floor(results.length / 2)];
@@ -231,6 +254,7 @@ function versionOf(program, ...args) {
 const COLUMNS = [
   'operation',
   'clients',
+  'connections',
   'store',
   'a second',
   'p50 ms',
@@ -245,7 +269,7 @@ function print(cells) {
   const line = cells.map((cell, i) => {
     const text = String(cell ?? '');
     const width = Math.max(COLUMNS[i].length, i === 0 ? 12 : 0);
-    return i === 0 || i === 2 ? text.padEnd(width) : text.padStart(width);
+    return i === 0 || i === 3 ? text.padEnd(width) : text.padStart(width);
   });
   console.log(line.join('  ').trimEnd());
 }
@@ -261,6 +285,7 @@ function show(row) {
     print([
       row.operation,
       row.clients,
+      row.connections,
       name,
       per_second,
       p50_ms,
@@ -310,12 +335,16 @@ async function compare(servers) {
   }
   if (!flags.json) {
     if (!flags['without-etcd']) console.log(`${versionOf(flags.etcd, '--version')}\n`);
+    if (regions > 1)
+      console.log(
+        `${flags.spread ? 'All nodes lead' : 'One node leads'} the ${regions} regions of nokv.\n`,
+      );
     print(COLUMNS);
   }
   for (const operation of operations) {
-    for (const clients of flags.clients.split(',')) {
-      show(measure(servers, operation, Number(clients)));
-    }
+    warmUp(servers, operation);
+    for (const callers of flags.clients.split(',').map(Number).flatMap(callersOf))
+      show(measure(servers, operation, callers));
   }
 }
 
