@@ -94,6 +94,28 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
     edits: [edit('raftstore/lifecycle/hibernate.ts', 'peer.changes.count > 0', 'false')],
   },
   {
+    name: 'shared confirmation: a read at any timestamp uses an earlier ReadIndex',
+    stormMs: 0,
+    seed: 3,
+    breaks: ['fresh-reads'],
+    edits: [
+      edit('raftstore/read/read-queue.ts', '<= (this.#latest?.issuedUpTo ?? 0)', '< Infinity'),
+    ],
+  },
+  {
+    name: 'shared confirmation: a timestamp that arrives after the ReadIndex counts as covered',
+    stormMs: 0,
+    seed: 3,
+    breaks: ['fresh-reads'],
+    edits: [
+      edit(
+        'raftstore/read/read-queue.ts',
+        '(this.#latest?.issuedUpTo ?? 0)',
+        'this.#host.issuedUpTo()',
+      ),
+    ],
+  },
+  {
     name: 'client: the writes of a key do not wait for each other',
     scenario: 'order',
     breaks: ['client-order'],

@@ -13,7 +13,7 @@ import { pick, sample } from '../pick.js';
 import { drawQuietPlan, type FaultKind, type Plan } from '../plan.js';
 import { SimRun } from '../run.js';
 import { Violation } from '../violation.js';
-import { writeValue } from '../workloads/values.js';
+import { decodeValue, writeValue } from '../workloads/values.js';
 import type { Machine } from '../world/machine.js';
 import type { World } from '../world/world.js';
 import { cutFor, DIRECTIONS, linksAcross } from './actions.js';
@@ -42,6 +42,8 @@ const PD_OUTAGES = 4;
 const PD_OUTAGE_MS_MIN = 4_000;
 /** An idle leader hibernates within this time. */
 const IDLE_MS = 2_500;
+/** Longer than an election, and shorter than the silence after which a client closes its connection. */
+const FREEZE_MS = 2_500;
 const KEY = 'flag';
 
 /** Repeats a call until it succeeds. @throws Violation with the text `otherwise` if that takes longer than `ms` */
@@ -147,6 +149,53 @@ export const SILENT_LEADER: OutageDrill = {
   },
 };
 
+/**
+ * A leader confirms a read, freezes, and is replaced. When it wakes, it still believes that it leads, it still gets timestamps from PD,
+ * and it is the only store that the reader can reach. It must not use its old confirmation for a new snapshot.
+ */
+export const FROZEN_LEADER: OutageDrill = {
+  kind: 'freeze',
+  drawShape: (random) => ({ pdMembers: pick(random, 1, 3) }),
+  async run(run, random) {
+    const { world, cluster } = run;
+    const { net, stores } = cluster;
+    const [writerMachine, readerMachine] = [run.newMachine('writer'), run.newMachine('reader')];
+    const [writer, reader] = [await connect(run, writerMachine), await connect(run, readerMachine)];
+    const admin = new SimAdmin(run.newMachine('operator').start().env, cluster.addresses);
+    await insist(run, 'a region does not split', START_MS_MAX, () => admin.split('m'));
+    let expected = 'first';
+    // The view reads two regions, so it needs a timestamp from PD.
+    const read = async (): Promise<void> => {
+      const [found] = await reader.view((txn) => txn.getMany([KEY, 'z']));
+      if (decodeValue(found) === expected) return;
+      cluster.fail(new Violation('fresh-reads', 'a deposed leader has served a new snapshot'));
+    };
+    for (const deposed of sample(random, stores)) {
+      const others = stores.filter((store) => store !== deposed);
+      await insist(run, 'a store does not become the leader', RECOVERY_MS, async () => {
+        for (const region of await admin.regions()) await admin.lead(region, deposed.id);
+      });
+      await insist(run, 'no fault is active, but reads fail', RECOVERY_MS, read);
+      world.note(`${deposed.machine.name} is cut off from its peers, and stands still`);
+      const cuts = [
+        ...linksAcross(net, [deposed], [...others, writerMachine], 'both ways'),
+        ...linksAcross(net, others, [readerMachine], 'both ways'),
+      ];
+      for (const link of cuts) link.cut();
+      deposed.machine.process?.stall(FREEZE_MS * 1000);
+      const wakeUs = world.nowUs + FREEZE_MS * 1000;
+      expected = `after-${deposed.id}`;
+      const write = (): Promise<void> => writeValue(writer, KEY, expected);
+      await insist(run, 'a majority takes no write', RECOVERY_MS, write);
+      await run.pass(Math.max(0, (wakeUs - world.nowUs) / 1000));
+      // This read may fail, but it must not return the old value.
+      await run.problemOf(read(), 2 * TIMEOUT_MS);
+      net.healAll();
+      await insist(run, 'the links are back, but reads fail', RECOVERY_MS, read);
+    }
+  },
+};
+
 /** Returns the links between a deposed leader and the stores that now follow another leader. */
 function linksToFollowers({ cluster }: SimRun, deposed: Store): Link[] {
   const followers = cluster.stores.filter((store) => store !== cluster.leader);
@@ -159,7 +208,7 @@ export async function maybeRunOutageDrills(
   kinds: readonly FaultKind[],
 ): Promise<void> {
   if (!kinds.includes('lasting') || storm.seed % SEEDS_PER_ROUND !== OWN_SEED) return;
-  for (const drill of [PD_OUTAGE, SILENT_LEADER]) {
+  for (const drill of [PD_OUTAGE, SILENT_LEADER, FROZEN_LEADER]) {
     // With no other kind named, all faults are allowed.
     if (kinds.length === 1 || kinds.includes(drill.kind))
       await runOutageDrill(storm.again(), drill);

@@ -230,6 +230,18 @@ it('the leader applies answered writes when the last round has ended', async () 
   expect(isApplied()).toBe(true);
 });
 
+it('a follower confirms a read before it applies, and applies at its next tick', async () => {
+  const { world, group, left, write, send } = await started();
+  await write('a');
+  const { response } = await send({ kind: 'get', family, keys: [], bytesMax: 1, at: undefined });
+  const follower = world.peerOn(2, 1) as Peer;
+  const { applied } = left.region;
+  expect(response?.outcome).toBe('done');
+  expect([follower.node.committed, follower.region.applied]).toEqual([applied, applied - 1]);
+  await group.pass();
+  expect(follower.region.applied).toBe(applied);
+});
+
 const RANGE = { family, start: undefined, end: utf8('m') };
 
 it.each<Call>([

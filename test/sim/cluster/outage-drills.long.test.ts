@@ -1,6 +1,11 @@
 /** The drills with long outages alone; every sixth seed of `nokv sim` runs them after its storm. */
 import { describe, expect, it } from 'vitest';
-import { PD_OUTAGE, runOutageDrill, SILENT_LEADER } from '../../../src/sim/faults/outage-drills.js';
+import {
+  FROZEN_LEADER,
+  PD_OUTAGE,
+  runOutageDrill,
+  SILENT_LEADER,
+} from '../../../src/sim/faults/outage-drills.js';
 import { World } from '../../../src/sim/world/world.js';
 import { repetitions } from '../../depth.js';
 
@@ -13,5 +18,9 @@ describe.each(SEEDS)('with seed %d', (seed) => {
 
   it('a watch leaves a hibernating leader that was deposed', async () => {
     await expect(runOutageDrill(new World(seed), SILENT_LEADER)).resolves.toBeUndefined();
+  });
+
+  it('a frozen leader that was deposed serves no new snapshot', async () => {
+    await expect(runOutageDrill(new World(seed), FROZEN_LEADER)).resolves.toBeUndefined();
   });
 });
