@@ -6,7 +6,6 @@ import { durationFlag, optionalWorkdirFlag } from '../cli/flags/common-flags.js'
 import { inGroup, toggle } from '../cli/flags/flag-builders.js';
 import { accessFlags, logFlags, tickFlag, withPeers } from '../cli/flags/serve-flags.js';
 import { integrityFlags, integrityOptionsOf } from '../cli/flags/integrity-flags.js';
-import { claimThreadPool } from '../env/pooled-calls.js';
 import type { PdConfig } from '../node/pd/pd-config.js';
 import type { ServePdOptions } from '../node/pd/serve-pd.js';
 import { nodeSecretOf } from '../config/secret-file.js';
@@ -118,7 +117,6 @@ export default class Pd extends BaseCommand<typeof Pd> {
       flags.config === undefined ? this.#fromFlags() : await this.#fromTopology(flags.config);
     const { id } = flags;
     const http = flags['metrics-addr'] ?? place.http;
-    claimThreadPool();
     const member = await servePd({
       ...place,
       http,

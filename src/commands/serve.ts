@@ -11,7 +11,6 @@ import { inGroup, toggle } from '../cli/flags/flag-builders.js';
 import { accessFlags, logFlags, tickFlag, withPeers } from '../cli/flags/serve-flags.js';
 import { announceFlag, sentinelNameFlag } from '../cli/flags/sentinel-flags.js';
 import { integrityFlags, integrityOptionsOf } from '../cli/flags/integrity-flags.js';
-import { claimThreadPool } from '../env/pooled-calls.js';
 import type { ServeOptions } from '../node/store/serve.js';
 import { nodeSecretOf } from '../config/secret-file.js';
 
@@ -146,7 +145,6 @@ export default class Serve extends BaseCommand<typeof Serve> {
       import('../node/store/serve.js'),
       this.#options(),
     ]);
-    claimThreadPool();
     const node = await serve(options);
     keepRequestsYoung();
     leaveRoomForBuffers();

@@ -7,7 +7,6 @@ import { type Sender, TurnOutbox } from '../../src/rpc/net/turn-outbox.js';
 function outboxOf() {
   const turns: (() => void)[] = [];
   const events: string[] = [];
-  // oxlint-disable-next-line unicorn/no-thenable -- it stands for the promise of a turn
   const clock = { nextTurn: () => ({ then: (run: () => void) => turns.push(run) }) };
   const outbox = new TurnOutbox(clock as unknown as Clock);
   const send = (name: string): void =>

@@ -3,6 +3,7 @@ import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { type AdminOptions, ClusterAdmin } from '../../client/admin/cluster-admin.js';
 import { createNodeEnv, type LogOptions } from '../../env/node-env.js';
+import { claimThreadPool } from '../../env/pooled-calls.js';
 import type { AlarmView } from '../../pd/dashboard/view-types.js';
 import { PdLink } from '../../pd/link/pd-link.js';
 import type { ScheduleOptions } from '../../pd/schedule/snapshot.js';
@@ -71,6 +72,7 @@ const POLL_MS = 100;
 
 /** @throws as startPdMember and startEndpoint; NokvError NOKV_INVALID, IoError */
 export async function servePd(options: ServePdOptions): Promise<ServedPd> {
+  claimThreadPool();
   const env = createNodeEnv({ logLevel: options.logLevel, raftDebugLog: options.raftDebugLog });
   const { clusterId, addresses, tickMs = DEFAULT_TIMES.tickMs } = options;
   const tls = tlsOf(env, options, addresses.get(options.member) ?? options.listen);

@@ -3,6 +3,7 @@ import type { Log, TlsMaterial } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { clientsRoom } from '../../env/net/descriptor-budget.js';
 import { createNodeEnv, type LogOptions } from '../../env/node-env.js';
+import { claimThreadPool } from '../../env/pooled-calls.js';
 import type { InitialRegion } from '../../raftstore/region/initial-regions.js';
 import { type ClusterRecord, pinnedTo } from '../../rpc/messages/cluster-record.js';
 import type { StoreAddress } from '../../rpc/messages/status.js';
@@ -73,6 +74,7 @@ export interface ServedNode {
 
 /** @throws what startNode throws; NokvError NOKV_INVALID, IoError */
 export async function serve(options: ServeOptions): Promise<ServedNode> {
+  claimThreadPool();
   const env = createNodeEnv({ logLevel: options.logLevel, raftDebugLog: options.raftDebugLog });
   const { tickMs = DEFAULT_TIMES.tickMs } = options;
   const engine = options.optionsFile === undefined ? {} : await loadOptions(options.optionsFile);
