@@ -4,6 +4,7 @@
  * entry point reaches it. These paths have no code, so a function that the source has dropped needs only its signature.
  */
 export const RELEASED_TYPES = {
+  'api/db': 'export { ByteDb as Db };',
   'api/open-workdir': `
 export declare function joinWorkdir(workdir: string, optionsFile: string | undefined): Promise<import('./db.js').Db | undefined>;`,
   'backup/log/alternatives': `
@@ -27,6 +28,7 @@ export declare function departureFrom(note: Origin | undefined, ids: ReadonlySet
 export declare function departureOf(json: unknown): Departure | undefined;
 export declare function chainOriginOf(json: unknown): ChainOrigin | undefined;`,
   'backup/target/target': "export { isMarked, unmarkedTarget } from './marker.js';",
+  'base/key-types': "export * from './encryption-keys/key-types.js';",
   'client/cluster-calls': "export { RunningCalls } from '../base/running-calls.js';",
   'client/write/contention': 'export declare const isDefinition: (read: Unchanged) => boolean;',
   'engine/background/alarm': `

@@ -11,7 +11,7 @@ import {
 } from '../backup/log/follow-database.js';
 import { EncodedDb } from './encoded-db.js';
 
-export class Db extends EncodedDb {
+export class ByteDb extends EncodedDb {
   /**
    * Adds a backup to `directory`, which is created if needed and may be `s3://bucket/prefix`. The backup has every write that was
    * acknowledged before the call. Writes continue meanwhile, and a failure does not affect earlier backups. See docs/operations/backups.md.

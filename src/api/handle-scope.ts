@@ -14,7 +14,7 @@ import { watch } from '../engine/watch/watch.js';
 import { passLostFile } from '../engine/files/lost-file.js';
 import { OpenCollections } from '../indexes/open-collections.js';
 import { LocalEvents } from '../locks/local-events.js';
-import type { Db } from './db.js';
+import type { ByteDb } from './db.js';
 import type { ViewCall } from './encoded-db.js';
 
 /** The methods that return promises. After `close`, they reject. */
@@ -45,8 +45,8 @@ type Call = (...args: unknown[]) => unknown;
 const PRUNE_AT_MIN = 64;
 
 export class HandleScope {
-  readonly db: Db;
-  readonly #shared: Db;
+  readonly db: ByteDb;
+  readonly #shared: ByteDb;
   #isClosed = false;
   /** The transactions and snapshots, with the functions that end them. */
   readonly #resources = new Map<{ readonly isOpen: boolean }, () => void>();
@@ -55,10 +55,10 @@ export class HandleScope {
   readonly #holds = new WeakSet<Hold>();
   readonly #followers: Promise<BackupFollower>[] = [];
 
-  constructor(shared: Db) {
+  constructor(shared: ByteDb) {
     this.#shared = shared;
-    const standIn: Omit<Db, OfHandle> = Object.assign(this.#properties(), this.#methods());
-    this.db = standIn as Db;
+    const standIn: Omit<ByteDb, OfHandle> = Object.assign(this.#properties(), this.#methods());
+    this.db = standIn as ByteDb;
   }
 
   /** Ends what the handle has left open, and syncs its writes. The shared database stays open. Call it once. */
@@ -94,7 +94,7 @@ export class HandleScope {
     }
   }
 
-  #properties(): Omit<Db, OfHandle | Guarded> {
+  #properties(): Omit<ByteDb, OfHandle | Guarded> {
     const shared = this.#shared;
     const isClosed = (): boolean => this.#isClosed;
     const refuse = (call: string): never => {
@@ -132,7 +132,7 @@ export class HandleScope {
     };
   }
 
-  #methods(): Pick<Db, Guarded> {
+  #methods(): Pick<ByteDb, Guarded> {
     const recording = this.#recordingMethods();
     const methods: Partial<Record<Guarded, Call>> = {};
     const guard = (name: Guarded, refuse: (error: Error) => unknown): void => {
@@ -147,11 +147,11 @@ export class HandleScope {
         throw error;
       });
     }
-    return methods as Pick<Db, Guarded>;
+    return methods as Pick<ByteDb, Guarded>;
   }
 
   /** The methods that open something which `close` must end, and `sync`, which waits for the queued writes of this handle. */
-  #recordingMethods(): Partial<Db> {
+  #recordingMethods(): Partial<ByteDb> {
     const db = this.#shared;
     return {
       scan: (options) => this.#ownCursor(() => db.scan(options)),

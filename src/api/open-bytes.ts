@@ -3,7 +3,7 @@ import type { Env, Fs } from '../base/env.js';
 import { LockedError, refineHint } from '../base/errors.js';
 import type { OpenOptions } from '../engine/options.js';
 import { openFor } from '../engine/recovery/recovery.js';
-import { Db } from './db.js';
+import { ByteDb } from './db.js';
 
 /** An open that recovers this many empty WAL segments waits for their flush. */
 const EMPTY_SEGMENTS_MAX = 8;
@@ -30,7 +30,7 @@ export function isInMemory(fs: Fs, workdir: string): boolean {
 }
 
 /** @throws the errors of `open` */
-export async function openBytes(given: Env, workdir: string, options: OpenOptions): Promise<Db> {
+export async function openBytes(given: Env, workdir: string, options: OpenOptions): Promise<ByteDb> {
   const env = isInMemory(given.fs, workdir)
     ? (await import('./memory-env.js')).inMemory(given, workdir)
     : given;
@@ -41,7 +41,7 @@ export async function openBytes(given: Env, workdir: string, options: OpenOption
       env,
       workdir,
       options,
-      (core) => new Db(env, core.workdir, core.options, core),
+      (core) => new ByteDb(env, core.workdir, core.options, core),
     );
     await flushEmptySegments(db);
     return db;
@@ -57,7 +57,7 @@ export async function openBytes(given: Env, workdir: string, options: OpenOption
  * Each open adds a WAL segment, and in a database with a change history only a flush removes an empty one. Processes that exit before
  * that flush would pile up segments, each of which takes a memtable at every later open.
  */
-async function flushEmptySegments({ options, parts }: Db): Promise<void> {
+async function flushEmptySegments({ options, parts }: ByteDb): Promise<void> {
   if (options.readOnly) return;
   const empty = parts.core.sealed.filter(({ memtable }) => memtable.isEmpty());
   if (empty.length < EMPTY_SEGMENTS_MAX) return;

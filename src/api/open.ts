@@ -6,7 +6,7 @@ import type { BuiltTable } from '../engine/external/built-table.js';
 import type { ExportTablesOptions } from '../engine/external/export-tables.js';
 import type { WithAnyCompression } from '../engine/external/table-writer.js';
 import { type OpenOptions, resolveOptions } from '../engine/options.js';
-import type { Db as ByteDb } from './db.js';
+import type { ByteDb } from './db.js';
 import { openBytes } from './open-bytes.js';
 import type { RowCalls } from './row-calls.js';
 import { BYTE_ROWS, isEncoded, plainOptions } from '../encoding/call-options.js';

@@ -8,7 +8,7 @@ import type { Ingester } from '../engine/external/ingest.js';
 import type { Options } from '../engine/options.js';
 import type { RecoveryReport } from '../engine/recovery/recovery-report.js';
 import type { DbHandle } from '../engine/shared/messages.js';
-import type { Db } from './db.js';
+import type { ByteDb } from './db.js';
 import { DbView } from './db-view.js';
 
 /** The methods that take and return no keys or values to encode. */
@@ -18,13 +18,13 @@ const UNCHANGED = [
 ] as const;
 
 export class TypedDb extends DbView {
-  readonly #db: Db;
+  readonly #db: ByteDb;
 
   static {
     forwardMethods(this, UNCHANGED, (typed) => typed.#db);
   }
 
-  constructor(db: Db, format: RowFormat) {
+  constructor(db: ByteDb, format: RowFormat) {
     super(db, format);
     this.#db = db;
   }
@@ -54,11 +54,11 @@ export class TypedDb extends DbView {
   }
 
   /** @internal */
-  borrow(...args: Parameters<Db['borrow']>): ReturnType<Db['borrow']> {
+  borrow(...args: Parameters<ByteDb['borrow']>): ReturnType<ByteDb['borrow']> {
     return this.#db.borrow(...args);
   }
 
-  commit(...args: Parameters<Db['commit']>): Promise<void> {
+  commit(...args: Parameters<ByteDb['commit']>): Promise<void> {
     return this.#db.commit(...args);
   }
 

@@ -7,7 +7,7 @@ import type { Env, MemberSite } from '../base/env.js';
 import { NokvError } from '../base/errors.js';
 import { hasHadMembers } from '../base/files/living-members.js';
 import type { EncodedRange } from '../base/key-range.js';
-import { withKeys, withoutKeys } from '../base/keys.js';
+import { withKeys, withoutKeys } from '../base/encryption-keys/keys.js';
 import type { Change, Watch, WatchOptions } from '../base/rows/change.js';
 import { sleepUntilAborted } from '../base/time/aborted.js';
 import { openDb } from '../engine/db.js';

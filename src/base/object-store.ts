@@ -4,7 +4,7 @@
  *
  * Every method rejects with a NokvError that names the target, or with the reason of `signal`.
  */
-import type { SecretKey } from './key-types.js';
+import type { SecretKey } from './encryption-keys/key-types.js';
 
 export interface StoredObject {
   readonly name: string;

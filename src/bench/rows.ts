@@ -172,11 +172,11 @@ const curveOf = ({ curveNs }: Latencies): number[][] =>
   CURVE_PERCENTS.map((percent, i) => [percent, round(curveNs[i] ?? 0, 0)]);
 
 export function kindLatencies(kind: Operation, latency: Histogram): KindLatencies {
-  return { kind, ops: latency.count, ...latencyFigures(latency) };
+  return { kind, ops: latency.count, ...latencyMetrics(latency) };
 }
 
 /** Summarizes a histogram of latencies in nanoseconds. */
-export function latencyFigures(latency: Histogram): Latencies {
+export function latencyMetrics(latency: Histogram): Latencies {
   return {
     avgNs: latency.mean,
     p50Ns: latency.percentile(50),

@@ -17,7 +17,7 @@ import { type BenchEngine, type EngineOptions, hitRateBetween } from './engine.j
 import { type InsertOrder, KEYS_MAX, makeKeys } from './keys.js';
 import { type BenchMachine, type Progress, writtenBetween } from './machine.js';
 import { type PhaseResult, type PhaseTally, runPhase } from './phase.js';
-import { type BenchRow, kindLatencies, latencyFigures } from './rows.js';
+import { type BenchRow, kindLatencies, latencyMetrics } from './rows.js';
 import { type ReaderThreads, shareOperations } from './shared-operations.js';
 import { type ValueRing, type ValueSizes, makeRings } from './values.js';
 import { INSERT, invalid, LOAD, OPERATIONS, type Workload, orderForOneLoad } from './workloads.js';
@@ -301,7 +301,7 @@ class EngineRun {
       round,
       ops: tally.operations,
       opsPerSec: durationMs > 0 ? (tally.operations / durationMs) * 1000 : 0,
-      ...latencyFigures(tally.latency),
+      ...latencyMetrics(tally.latency),
       kinds: OPERATIONS.map((kind, i) =>
         kindLatencies(kind, tally.latencies[i] as Histogram),
       ).filter(({ ops }) => ops > 0),

@@ -13,7 +13,7 @@ import { ProcessMeter } from '../env/process-meter.js';
 import { open } from '../index.js';
 import { Accounts, type MoneyDb } from './accounts.js';
 import { type BenchMachine, type Progress, writtenBetween } from './machine.js';
-import { type BenchRow, kindLatencies, latencyFigures } from './rows.js';
+import { type BenchRow, kindLatencies, latencyMetrics } from './rows.js';
 import type { TransferSettings } from './transfer-settings.js';
 import { runTransferPhase, type TransferTally } from './transfers.js';
 import { invalid } from './workloads.js';
@@ -130,7 +130,7 @@ async function runPhase(
     workload,
     mode: settings.durability,
     round,
-    ...figuresOf(tally, accounts.keys.length, settings.valueBytes),
+    ...transferMetrics(tally, accounts.keys.length, settings.valueBytes),
     settleNs: (machine.nowMs() - doneMs) * 1e6,
     cpuMs: machine.cpuMs() - cpuBefore,
     diskBytes: isEmbedded ? machine.diskBytes(workdir) : 0,
@@ -140,12 +140,12 @@ async function runPhase(
   };
 }
 
-function figuresOf(tally: TransferTally, accounts: number, valueBytes: number) {
+function transferMetrics(tally: TransferTally, accounts: number, valueBytes: number) {
   const { transfers, checks, conflicts, retries, durationMs } = tally;
   return {
     ops: transfers,
     opsPerSec: durationMs > 0 ? (transfers / durationMs) * 1000 : 0,
-    ...latencyFigures(tally.latency),
+    ...latencyMetrics(tally.latency),
     kinds: [kindLatencies('rmw', tally.latency)],
     durationNs: durationMs * 1e6,
     reads: 0,

@@ -5,7 +5,7 @@
  * NoKV uses the workdir, which keeps the database of its last run. The other engines use a directory next to it, which is locked
  * for the whole run and removed at the end.
  */
-import { claimDirectory, emptyDirectory, HeldDirectory } from '../env/claimed-directory.js';
+import { claimDirectory, emptyDirectory, ClaimedDirectory } from '../env/claimed-directory.js';
 import { breakable } from '../env/breakable.js';
 import { ProcessMeter } from '../env/process-meter.js';
 import type { ClusterClient } from '../client/cluster-client.js';
@@ -52,7 +52,7 @@ export async function runYcsb(
   const { engines, workdir, isOverwriting = false, connect } = request;
   const beside = besideWorkdir(workdir);
   const rows: BenchRow[] = [];
-  const held = engines.some(isRival) ? await HeldDirectory.claim(beside, isOverwriting) : undefined;
+  const held = engines.some(isRival) ? await ClaimedDirectory.claim(beside, isOverwriting) : undefined;
   try {
     if (engines.some(isNokv)) await claimDirectory(workdir, isOverwriting);
     if (connect !== undefined) {

@@ -3,7 +3,7 @@ import type { ClusterBackupRecord } from '../backup/cluster-backup.js';
 import { type ClusterFlags, clusterOf, credentialsOf } from '../client/connect-to.js';
 import type { RestoredBackup } from '../backup/restore/restore-result.js';
 import { type TargetOptions, withTarget } from '../backup/target/target.js';
-import { withKeys } from '../base/keys.js';
+import { withKeys } from '../base/encryption-keys/keys.js';
 import { createNodeEnv } from '../env/node-env.js';
 import { type ClusterBackupOptions, connectAndBackUp } from './backup-cluster.js';
 import { nodeKeyWarning } from './node-key-warning.js';

@@ -75,9 +75,9 @@ export default class Regions extends CopyingCommand<typeof Regions> {
     });
     const { region: id, 'key-format': format } = this.flags;
     const key = this.#key();
-    const regions = all.filter(({ row }) => {
-      const isAsked = id === undefined || row.regionId === id;
-      return isAsked && (key === undefined || (row.state === 'live' && containsKey(row, key)));
+    const regions = all.filter(({ meta }) => {
+      const isAsked = id === undefined || meta.regionId === id;
+      return isAsked && (key === undefined || (meta.state === 'live' && containsKey(meta, key)));
     });
     if (regions.length === 0 && (id ?? key) !== undefined) throw this.#notFound();
     await this.text(`store ${storeId} of cluster ${clusterId}`);
@@ -85,14 +85,14 @@ export default class Regions extends CopyingCommand<typeof Regions> {
     const shown = this.isTerminal ? regions.toSorted(inKeyOrder) : regions;
     await this.table(
       ['REGION', 'START', 'END', 'STATE', 'PEER', 'STORES', 'APPLIED', 'LOG', 'TERM'],
-      shown.map(({ row, log }) => [
-        row.regionId,
-        regionBound(row.start, format),
-        regionBound(row.end, format),
-        isRemoved(row) ? 'removed' : row.state,
-        row.peerId,
-        listed(row.stores.values()),
-        `${row.applied}@${row.appliedTerm}`,
+      shown.map(({ meta, log }) => [
+        meta.regionId,
+        regionBound(meta.start, format),
+        regionBound(meta.end, format),
+        isRemoved(meta) ? 'removed' : meta.state,
+        meta.peerId,
+        listed(meta.stores.values()),
+        `${meta.applied}@${meta.appliedTerm}`,
         log === undefined ? '-' : `${log.offset + 1} to ${log.offset + log.slots.length}`,
         log?.hardState.term ?? '-',
       ]),
@@ -172,10 +172,10 @@ export default class Regions extends CopyingCommand<typeof Regions> {
     if (!isTTY) return this.table(REGION_COLUMNS, rows);
     await this.table(
       REGION_COLUMNS.slice(0, -1),
-      rows.map((row) => row.slice(0, -1)),
+      rows.map((row) => meta.slice(0, -1)),
     );
     const problems = rows.flatMap((row) =>
-      row.at(-1) === '-' ? [] : [[row[0] ?? '', row.at(-1) ?? '']],
+      meta.at(-1) === '-' ? [] : [[row[0] ?? '', meta.at(-1) ?? '']],
     );
     // The table of a single region's replicas has its problems.
     if (problems.length === 0 || rows.length === 1) return;
@@ -200,14 +200,14 @@ export default class Regions extends CopyingCommand<typeof Regions> {
       region.replicas
         .filter((row) => !spares.includes(row))
         .map((row) => [
-          row.region,
-          row.node,
-          row.role,
-          row.term,
-          row.applied,
-          row.last_index,
-          row.behind,
-          row.problem === '' ? '-' : row.problem,
+          meta.region,
+          meta.node,
+          meta.role,
+          meta.term,
+          meta.applied,
+          meta.last_index,
+          meta.behind,
+          meta.problem === '' ? '-' : meta.problem,
         ]),
     );
     if (spares.length > 0) await this.text('');
@@ -258,14 +258,14 @@ function rowOf(region: ReportedRegion, format: KeyFormat, isTerminal: boolean): 
 const listed = (ids: Iterable<number>): string => [...ids].sort((a, b) => a - b).join(', ') || '-';
 
 /** Replicas that hold no keys come last. */
-function inKeyOrder({ row: a }: StoredRegion, { row: b }: StoredRegion): number {
+function inKeyOrder({ meta: a }: StoredRegion, { meta: b }: StoredRegion): number {
   const byState = Number(a.state !== 'live') - Number(b.state !== 'live');
   return byState || compareStarts(a.start, b.start) || a.regionId - b.regionId;
 }
 
 /** True for a removed replica. It may be in the state `waiting` again, under a new peer id. */
-function isRemoved({ state, memberVersion }: StoredRegion['row']): boolean {
-  return state === 'gone' || (state === 'waiting' && memberVersion > 0);
+function isRemoved({ state, confVersion }: StoredRegion['meta']): boolean {
+  return state === 'gone' || (state === 'waiting' && confVersion > 0);
 }
 
 const keyJson = (bytes: Uint8Array | undefined): string =>
@@ -290,17 +290,17 @@ function clusterJsonOf(region: ReportedRegion): object {
   };
 }
 
-function jsonOf({ row, log }: StoredRegion): object {
+function jsonOf({ meta, log }: StoredRegion): object {
   return {
-    id: row.regionId,
-    start_key: keyJson(row.start),
-    end_key: keyJson(row.end),
-    epoch: { version: row.rangeVersion, conf_version: row.memberVersion },
-    peers: [...row.stores].map(([peerId, storeId]) => ({ store_id: storeId, peer_id: peerId })),
-    state: isRemoved(row) ? STATES.gone : STATES[row.state],
-    peer_id: row.peerId,
-    applied_index: row.applied,
-    applied_term: row.appliedTerm,
+    id: meta.regionId,
+    start_key: keyJson(meta.start),
+    end_key: keyJson(meta.end),
+    epoch: { version: meta.epochVersion, conf_version: meta.confVersion },
+    peers: [...meta.stores].map(([peerId, storeId]) => ({ store_id: storeId, peer_id: peerId })),
+    state: isRemoved(meta) ? STATES.gone : STATES[meta.state],
+    peer_id: meta.peerId,
+    applied_index: meta.applied,
+    applied_term: meta.appliedTerm,
     log:
       log === undefined
         ? null
@@ -310,7 +310,7 @@ function jsonOf({ row, log }: StoredRegion): object {
             term: log.hardState.term,
             vote: log.hardState.vote,
             // The log records a commit index only together with the next entries.
-            committed: Math.max(log.hardState.commit, row.applied),
+            committed: Math.max(log.hardState.commit, meta.applied),
           },
   };
 }

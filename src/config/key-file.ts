@@ -1,8 +1,8 @@
 /** Reads and writes the files in which users keep their encryption keys. Such a file has one key on each line. */
 import { newKey, parseKeys } from '../base/crypto/secret-key.js';
 import { IoError, NokvError } from '../base/errors.js';
-import { containsKeyText } from '../base/key-names.js';
-import type { Keys } from '../base/key-types.js';
+import { containsKeyText } from '../base/encryption-keys/key-names.js';
+import type { Keys } from '../base/encryption-keys/key-types.js';
 import { createPrivateFile } from '../env/private-files.js';
 import { readText } from './secret-file.js';
 

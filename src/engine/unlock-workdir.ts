@@ -1,9 +1,9 @@
 /**
  * Decides whether a workdir is encrypted, and returns the environment through which to reach its files. Without a key and a key file,
- * only `unlockDamagedWorkdir` touches encryption/, so the open of a plain database never loads that code.
+ * only `unlockCorruptWorkdir` touches encryption/, so the open of a plain database never loads that code.
  */
 import type { Env } from '../base/env.js';
-import { checkMayCreatePlain, keysOf } from '../base/keys.js';
+import { checkMayCreatePlain, keysOf } from '../base/encryption-keys/keys.js';
 import { withEncryption } from './encryption/encrypted-fs.js';
 import { createKeyFiles, readEncryption } from './encryption/key-files.js';
 import { hasKeyFile } from './files/key-file-names.js';
@@ -17,14 +17,14 @@ const hasKeys = (env: Env): boolean => keysOf(env, 'encryptionKey').length > 0;
 export function unlockWorkdir(env: Env, workdir: string): Env {
   if (env.encryption?.workdir === workdir) return env;
   if (!hasKeys(env) && !hasKeyFile(env.fs, workdir)) return env;
-  return unlockDamagedWorkdir(env, workdir);
+  return unlockCorruptWorkdir(env, workdir);
 }
 
 /**
  * Like `unlockWorkdir`, but recognizes encrypted files even without a key and a key file. It is for callers that go on past an unreadable
  * manifest, and would take those files for corrupt ones.
  */
-export function unlockDamagedWorkdir(env: Env, workdir: string): Env {
+export function unlockCorruptWorkdir(env: Env, workdir: string): Env {
   const encryption = readEncryption(env, workdir);
   return encryption === undefined ? env : withEncryption(env, encryption);
 }

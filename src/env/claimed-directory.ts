@@ -54,7 +54,7 @@ export async function emptyDirectory(directory: string): Promise<void> {
 }
 
 /** A claimed directory that stays locked until it is removed. */
-export class HeldDirectory {
+export class ClaimedDirectory {
   readonly #directory: string;
   readonly #lock: DirectoryLock;
 
@@ -64,9 +64,9 @@ export class HeldDirectory {
   }
 
   /** Claims and locks a directory. @throws the errors of `claimDirectory` */
-  static async claim(directory: string, isOverwriting: boolean): Promise<HeldDirectory> {
+  static async claim(directory: string, isOverwriting: boolean): Promise<ClaimedDirectory> {
     const path = realPathOf(directory);
-    return new HeldDirectory(path, await takeDirectory(path, isOverwriting));
+    return new ClaimedDirectory(path, await takeDirectory(path, isOverwriting));
   }
 
   /** Removes the directory. Call it only once. */

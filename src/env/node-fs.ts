@@ -26,6 +26,7 @@ import type {
 } from '../base/env.js';
 import { IoError } from '../base/errors.js';
 import { runBlocking, runOffThread, type SyncSteps } from '../base/files/sync-steps.js';
+import { SerialQueue } from '../base/serial-queue.js';
 import { createDirectory, createFile, handOver, isForeignLink } from './hand-over.js';
 import { type DirectoryLockOptions, takeDirectoryLockSteps } from './lock/directory-lock.js';
 import { LeasedFile, type LockLease } from './lock/lock-lease.js';
@@ -97,7 +98,7 @@ export class NodeFs implements Fs {
   readonly #places = new Set<HeldPlace>();
   /** The loss detectors of all locked workdirs. */
   readonly #losses = new Set<LostFiles>();
-  #lastRemoval: Promise<void> = Promise.resolve();
+  readonly #removals = new SerialQueue();
   /** O_NOATIME, or 0. */
   readonly #readFlag: number;
   readonly #openThreads: NodeFsOptions['openThreads'];
@@ -246,9 +247,7 @@ export class NodeFs implements Fs {
 
   /** Removes a file in the background. Removals run one at a time, so that they use only one descriptor. */
   removeLater(path: string): Promise<void> {
-    const removal = this.#lastRemoval.then(() => this.#removeOpen(path));
-    this.#lastRemoval = removal.catch(() => undefined);
-    return removal;
+    return this.#removals.run(() => this.#removeOpen(path));
   }
 
   /**

@@ -1,7 +1,7 @@
 /** The keys that belong to the whole process: those of a command, and the variables that show that the user expects encryption. */
 import type { Env } from '../base/env.js';
-import type { UserKeys } from '../base/key-types.js';
-import { KEY_VARIABLES, NO_KEY } from '../base/key-names.js';
+import type { UserKeys } from '../base/encryption-keys/key-types.js';
+import { KEY_VARIABLES, NO_KEY } from '../base/encryption-keys/key-names.js';
 
 let commandKeys: UserKeys | undefined;
 

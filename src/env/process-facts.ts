@@ -4,7 +4,7 @@ import * as os from 'node:os';
 import { findSecrets, type FoundSecret, hideSecrets } from '../base/text/secrets.js';
 import { availableMemory } from './node-host.js';
 
-export interface MemoryFigures {
+export interface MemoryMetrics {
   /** The resident set size of the process in bytes. */
   readonly rss: number;
   readonly heapTotal: number;
@@ -28,7 +28,7 @@ export function hostName(): string {
   return os.hostname();
 }
 
-export function memoryFigures(): MemoryFigures {
+export function memoryMetrics(): MemoryMetrics {
   return process.memoryUsage();
 }
 
@@ -39,7 +39,7 @@ export function usedMemoryShare(): number {
 }
 
 /** Processor time of the whole process so far, seconds. */
-export function processorFigures(): {
+export function processorMetrics(): {
   readonly userSeconds: number;
   readonly systemSeconds: number;
 } {
@@ -48,13 +48,13 @@ export function processorFigures(): {
 }
 
 /** Returns the process statistics that the metrics endpoint exports. */
-export function processFigures(): {
+export function processMetrics(): {
   readonly cpuSeconds: number;
   readonly residentBytes: number;
   /** The start time in Unix seconds. */
   readonly startSeconds: number;
 } {
-  const { userSeconds, systemSeconds } = processorFigures();
+  const { userSeconds, systemSeconds } = processorMetrics();
   return {
     cpuSeconds: userSeconds + systemSeconds,
     residentBytes: process.memoryUsage.rss(),

@@ -35,7 +35,7 @@ import { CorruptionError, FormatError } from '../base/errors.js';
 import { FILE_NUMBER_MAX } from '../base/limits.js';
 import { FORMAT_ENCRYPTED, FORMAT_VERSION, FORMAT_VERSION_MIN } from './format-version.js';
 import { recordHeaderCrc } from './record-log-crc.js';
-import { keyError } from '../base/key-errors.js';
+import { keyError } from '../base/encryption-keys/key-errors.js';
 
 export const LOG_HEADER_BYTES = 128; // on disk, frozen in every format version
 export const RECORD_HEADER_BYTES = 20; // on disk, frozen

@@ -4,8 +4,8 @@
  * A heap snapshot contains every credential of the process, so a caller must prove the strongest of them to get a profile. The
  * Host check stops DNS rebinding, in which a web page points its own domain at this machine and reads the port through a browser.
  */
-import { KEY_VARIABLES } from '../base/key-names.js';
-import { hasUsedEncryptionKey } from '../base/key-use.js';
+import { KEY_VARIABLES } from '../base/encryption-keys/key-names.js';
+import { hasUsedEncryptionKey } from '../base/encryption-keys/key-use.js';
 import { findProcessSecrets, hostName } from '../env/process-facts.js';
 import {
   hasUsedClientKey,

@@ -26,7 +26,7 @@ import { budgetConnections } from '../env/net/descriptor-budget.js';
 import { closeServer, listen } from '../env/net/http-listener.js';
 import { contextOptionsOf, followReplacements } from '../env/net/server-context.js';
 import { NodeClock } from '../env/node-clock.js';
-import { commandLine, memoryFigures, processFigures } from '../env/process-facts.js';
+import { commandLine, memoryMetrics, processMetrics } from '../env/process-facts.js';
 import {
   BASIC_CHALLENGE,
   hasPassword,
@@ -343,7 +343,7 @@ class Endpoint {
   }
 
   #metrics(query: PageQuery): string {
-    const stats = { ...this.#source.stats(), process: processFigures() };
+    const stats = { ...this.#source.stats(), process: processMetrics() };
     return prometheusText(stats, query.get('released') !== '0');
   }
 
@@ -361,7 +361,7 @@ class Endpoint {
 
   async #vars(caller: GateRequest): Promise<string> {
     const stats = await this.#statsFor(caller);
-    const { rss, heapTotal, heapUsed, external, arrayBuffers } = memoryFigures();
+    const { rss, heapTotal, heapUsed, external, arrayBuffers } = memoryMetrics();
     const vars = {
       cmdline: commandLine(),
       memstats: {

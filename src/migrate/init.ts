@@ -226,10 +226,10 @@ function firstRow(
     peerId,
     start: undefined,
     end: undefined,
-    rangeVersion: 1,
+    epochVersion: 1,
     // A confVersion of 1 marks a region that its stores bootstrap from an empty state. Other stores must get this one by a Raft
     // snapshot.
-    memberVersion: 2,
+    confVersion: 2,
     stores: new Map([[peerId, storeId]]),
     addresses: new Map(),
     members: new ConfState([peerId]),

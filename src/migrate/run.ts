@@ -38,7 +38,7 @@ import {
   type ReplicaChangeOptions,
   type Target,
 } from './replicas.js';
-import { keysOf } from '../base/keys.js';
+import { keysOf } from '../base/encryption-keys/keys.js';
 
 export interface RunOptions extends Omit<ClusterFlags, 'cluster'> {
   readonly workdir: string;

@@ -142,8 +142,8 @@ const KEEPS_HISTORY =
 async function countReplicas(workdir: string, warnings: string[]): Promise<number[]> {
   try {
     const { regions } = await readRegions(workdir);
-    if (regions.some(({ row: region }) => region.keepsHistory)) warnings.push(KEEPS_HISTORY);
-    return regions.map(({ row: region }) => region.stores.size);
+    if (regions.some(({ meta: region }) => region.keepsHistory)) warnings.push(KEEPS_HISTORY);
+    return regions.map(({ meta: region }) => region.stores.size);
   } catch (error) {
     if (!(error instanceof NokvError)) throw error;
     warnings.push(`its regions cannot be read: ${error.message}`);

@@ -5,6 +5,7 @@
  */
 import { checksInvariants } from '../base/assert.js';
 import type { Env } from '../base/env.js';
+import { SerialQueue } from '../base/serial-queue.js';
 import { defaultHistoryMs, historyMsOf } from '../rpc/messages/history-window.js';
 import type {
   ReportCall,
@@ -309,8 +310,7 @@ class ReportQueue {
   readonly #apply: ApplyReport;
   /** The reports whose turn has not come, by store id. */
   readonly #waiting = new Map<number, Waiting>();
-  /** Resolves when the last report in the queue has had its turn. */
-  #last: Promise<void> = Promise.resolve();
+  readonly #applies = new SerialQueue();
 
   constructor(apply: ApplyReport) {
     this.#apply = apply;
@@ -325,13 +325,12 @@ class ReportQueue {
   add(status: ReportedStatus, arrivedMs: number): Promise<void> {
     const earlier = this.#waiting.get(status.storeId);
     if (earlier !== undefined) return Object.assign(earlier, { status, arrivedMs }).applied;
-    const applied = this.#last.then(() => {
+    const applied = this.#applies.run(() => {
       this.#waiting.delete(waiting.status.storeId);
       return this.#apply(waiting.status, waiting.arrivedMs);
     });
     const waiting: Waiting = { status, arrivedMs, applied };
     this.#waiting.set(status.storeId, waiting);
-    this.#last = applied.catch(() => undefined);
     return applied;
   }
 }

@@ -21,7 +21,7 @@ import { schedule } from './schedule/schedule.js';
 /** Sends admin commands to stores. The node that runs PD provides it, because the node holds the credentials. */
 export interface StoreCaller {
   /** @throws (rejects) NokvError */
-  ask(
+  send(
     address: string,
     call: TransferLeaderCall | ChangePeerCall | ForgetCall,
     regionId: number,
@@ -213,7 +213,7 @@ export class OperatorController {
         return;
       }
       const call = await this.#callOf(running);
-      await this.#host.caller.ask(this.#addressOf(route.leaderStore), call, route.regionId);
+      await this.#host.caller.send(this.#addressOf(route.leaderStore), call, route.regionId);
       running.isAccepted = true;
       running.problem = '';
     } catch (error) {
@@ -275,8 +275,8 @@ export class OperatorController {
     if (member?.role === 'voter') return;
     const asking =
       member === undefined
-        ? caller.ask(this.#addressOf(to), { kind: 'forget', peerId }, regionId)
-        : caller.ask(this.#addressOf(route.leaderStore), removalOf(to, peerId), regionId);
+        ? caller.send(this.#addressOf(to), { kind: 'forget', peerId }, regionId)
+        : caller.send(this.#addressOf(route.leaderStore), removalOf(to, peerId), regionId);
     await asking.catch(() => undefined);
   }
 

@@ -267,7 +267,7 @@ export class Applier {
     this.#preparing.add(peer);
     try {
       const entry = decodeRegionEntry(data, `entry ${index} of region ${peer.regionId}`);
-      const ingest = entry.rangeVersion === peer.region.rangeVersion ? entry.ingest : undefined;
+      const ingest = entry.epochVersion === peer.region.epochVersion ? entry.ingest : undefined;
       const operations = await this.#operationsOf(peer, ingest, entry.version);
       if (operations === undefined) this.#abandoned.add(peer);
       else this.#prepared.set(peer, operations);
@@ -330,14 +330,14 @@ export class Applier {
     operations.push(systemPut(LOG_KEY, encodeLogRow(this.#host.position())));
     const isEpochChanged = works.some(
       ({ peer, region }) =>
-        region.memberVersion !== peer.region.memberVersion ||
-        region.rangeVersion !== peer.region.rangeVersion,
+        region.confVersion !== peer.region.confVersion ||
+        region.epochVersion !== peer.region.epochVersion,
     );
     if (isEpochChanged) hitFailpoints(this.#host.failpoints, 'before', works);
     await this.#commit(operations, isEpochChanged ? 'disk' : 'os');
     if (isEpochChanged) hitFailpoints(this.#host.failpoints, 'after', works);
     for (const { peer, message, region, entries, decoded, sources, isWhole } of works) {
-      if (region.memberVersion !== peer.region.memberVersion) {
+      if (region.confVersion !== peer.region.confVersion) {
         logMembers(this.#host.log, peer.region, region);
       }
       peer.onApplied(entries, region, decoded, sources, regions.get(peer) === region);
@@ -401,7 +401,7 @@ function logMembers(log: Log, previous: RegionMeta, region: RegionMeta): void {
     voters: storesOf(region, 'voters'),
     learners: storesOf(region, 'learners'),
     votersBefore: storesOf(previous, 'voters'),
-    memberVersion: region.memberVersion,
+    memberVersion: region.confVersion,
   });
 }
 
@@ -435,7 +435,7 @@ function addToBatch(
     if (entry.data.length === 0) continue;
     const change = decodeRegionEntry(entry.data, `entry ${entry.index} of region ${peer.regionId}`);
     nowMs = Math.max(nowMs, change.timeMs);
-    if (change.rangeVersion !== changed.rangeVersion) continue;
+    if (change.epochVersion !== changed.epochVersion) continue;
     if (
       checksInvariants(batch.host) &&
       changed.state === 'live' &&

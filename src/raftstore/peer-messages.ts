@@ -19,51 +19,51 @@ export function receivePeerMessage(
       step(store, fromStore, message.envelope);
       return;
     case 'first-start':
-      store.bootstrap.receive(message.note);
+      store.bootstrap.receive(message.payload);
       return;
     case 'pull':
-      store.sender.pull(fromStore, message.note);
+      store.sender.pull(fromStore, message.payload);
       return;
     case 'snapshot-chunk':
-      store.receiver.receiveChunk(fromStore, message.note);
+      store.receiver.receiveChunk(fromStore, message.payload);
       return;
     case 'removal':
-      store.destroyer.receive(fromStore, message.note);
+      store.destroyer.receive(fromStore, message.payload);
       return;
     case 'repair':
-      store.repair.receive(fromStore, message.note);
+      store.repair.receive(fromStore, message.payload);
       return;
     case 'hibernate':
       store.hibernation.receive(
         fromStore,
-        message.note,
-        store.regions.peers.get(message.note.regionId),
+        message.payload,
+        store.regions.peers.get(message.payload.regionId),
       );
       return;
     case 'identity': // The node's IdentitySearch has handled it.
       return;
     case 'fitness':
-      store.regions.fitness.receive(fromStore, message.note);
+      store.regions.fitness.receive(fromStore, message.payload);
       return;
     case 'clock':
-      store.clocks.receive(fromStore, message.note);
+      store.clocks.receive(fromStore, message.payload);
       return;
     case 'merge':
-      store.merges.receive(fromStore, message.note);
+      store.merges.receive(fromStore, message.payload);
   }
 }
 
 function step(
   store: StoreComponents,
   fromStore: number,
-  { regionId, memberVersion, message }: RaftEnvelope,
+  { regionId, confVersion, message }: RaftEnvelope,
 ): void {
   const peer =
     store.regions.peers.get(regionId) ?? store.joiner.createUninitializedPeer(regionId, message.to);
   // Drop messages to an earlier replica on this store. Messages from a removed peer fail the check of the sender below.
   if (peer?.region.peerId !== message.to) return;
   // The sender may have joined through a configuration change that this replica has not applied yet.
-  if (memberVersion > peer.region.memberVersion) peer.rememberPeerStore(message.from, fromStore);
+  if (confVersion > peer.region.confVersion) peer.rememberPeerStore(message.from, fromStore);
   if (peer.storeOf(message.from) !== fromStore) return;
   if (LEADER_MESSAGES.includes(message.type)) peer.recordLeaderContact();
   if (store.loop.isPaused(peer)) return;

@@ -34,9 +34,9 @@ export function checkReadSetInRegion(region: RegionMeta, reads: readonly Unchang
   }
 }
 
-/** `rangeVersion`: the epoch version that the caller knows; 0: any. @throws NokvError NOKV_EPOCH */
-export function checkEpoch(region: RegionMeta, rangeVersion: number): void {
-  if (rangeVersion === 0 || rangeVersion === region.rangeVersion) return;
+/** `epochVersion`: the epoch version that the caller knows; 0: any. @throws NokvError NOKV_EPOCH */
+export function checkEpoch(region: RegionMeta, epochVersion: number): void {
+  if (epochVersion === 0 || epochVersion === region.epochVersion) return;
   throw new NokvError('NOKV_EPOCH', 'Cannot answer: the range of the region has changed');
 }
 

@@ -16,7 +16,7 @@
 import { CorruptionError } from '../base/errors.js';
 import type { ReplicaRole } from '../rpc/messages/status.js';
 import { HardState, type Snapshot } from '../raft/core/index.js';
-import type { RaftLog } from '../raft/log/raft-log.js';
+import type { RaftLogStore } from '../raft/log/raft-log-store.js';
 import { overlaps } from '../base/key-range.js';
 import type { BootstrapAgreement } from './region/bootstrap-agreement.js';
 import { assignsOwnTimestamps, type RegionMeta, type RegionDependency } from './region/metadata.js';
@@ -33,7 +33,7 @@ import type { StoreTimestamps } from './time/store-timestamps.js';
 import { LogLag } from './status/log-lag.js';
 
 export interface RegionsHost extends PeerHost {
-  readonly log: RaftLog;
+  readonly log: RaftLogStore;
   readonly fitness: Fitness;
   /** Starts a Raft snapshot for the peer `to` of this leader's region. Returns undefined if the store cannot send one now. */
   createSnapshot(leader: Peer, to: number): Snapshot | undefined;

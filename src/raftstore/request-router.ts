@@ -173,10 +173,10 @@ function localReadHandlers(
     });
   return {
     estimate: afterApply((call, _request, peer) => estimateRegion(db, peer, call)),
-    digest: afterApply((call, { rangeVersion }, peer) =>
+    digest: afterApply((call, { rangeVersion: epochVersion }, peer) =>
       installer.isInstallingFor(peer)
         ? OVERLOADED
-        : digestPage({ clock, db, cluster: regions.cluster }, peer, call, rangeVersion),
+        : digestPage({ clock, db, cluster: regions.cluster }, peer, call, epochVersion),
     ),
     'content-digest': afterApply((call, _request, peer) =>
       contentDigestPage({ clock, db }, peer, call, regions.clocks.offsetMs),
@@ -388,7 +388,7 @@ function findPeer(peers: ReadonlyMap<number, Peer>, { regionId, call }: Request)
   if (key === undefined) return whole;
   // An uninitialized peer has no bounds, but contains no key.
   return [...peers.values()].find(
-    (peer) => peer.region.rangeVersion > 0 && containsKey(peer.region, key),
+    (peer) => peer.region.epochVersion > 0 && containsKey(peer.region, key),
   );
 }
 

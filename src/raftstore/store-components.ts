@@ -10,7 +10,7 @@ import type { Pd } from '../rpc/messages/pd.js';
 import type { PeerMessage } from '../rpc/messages/peer.js';
 import type { Transport } from '../rpc/services.js';
 import { hostOf } from '../rpc/address.js';
-import type { RaftLog } from '../raft/log/raft-log.js';
+import type { RaftLogStore } from '../raft/log/raft-log-store.js';
 import { AdminCommands } from './admin/admin-commands.js';
 import { FollowerActivity } from './admin/follower-activity.js';
 import { Merges } from './admin/merge.js';
@@ -75,7 +75,7 @@ export interface StoreOptions {
 export interface StoreParts extends Pick<BootstrapHost, 'firstRegions' | 'foundingRegion'> {
   readonly env: Env;
   readonly db: ClusterDb;
-  readonly log: RaftLog;
+  readonly log: RaftLogStore;
   readonly runs: RunHistory;
   readonly transport: Transport;
   readonly cluster: ClusterState;
@@ -90,7 +90,7 @@ export class StoreComponents {
   readonly repair: Repair;
   readonly env: Env;
   readonly db: ClusterDb;
-  readonly log: RaftLog;
+  readonly log: RaftLogStore;
   readonly transport: Transport;
   readonly #sizes: StoreSizes;
   readonly joiner: Joiner;

@@ -48,7 +48,7 @@ export interface Transport {
   /** Closes the connection to a store, and stops reconnecting. */
   forget?(toStore: number): void;
   /** Queues a message. All messages of one turn of the event loop are sent together. */
-  send(toStore: number, note: PeerMessage): void;
+  send(toStore: number, payload: PeerMessage): void;
   /** True if the connection to this store is open. */
   isConnected(toStore: number): boolean;
   /** Reconnects without the usual pause, because the store is known to be back. */

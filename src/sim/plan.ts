@@ -56,7 +56,7 @@ const CLIENT_KINDS = [
 export type StrikeKind = Exclude<FaultKind, 'members' | 'migrate' | (typeof CLIENT_KINDS)[number]>;
 
 /** Every API seed reads and writes rows. It draws some of these workloads in addition. */
-export const API_WORKLOADS = ['counters', 'idle', 'watch', 'redis', 'extremes', 'outage'] as const;
+const API_WORKLOADS = ['counters', 'idle', 'watch', 'redis', 'extremes', 'outage'] as const;
 export type ApiWorkload = (typeof API_WORKLOADS)[number];
 
 export interface ApiPlan {

@@ -36,7 +36,7 @@ import type { RowRange, StoredRow } from './rows/row-store.js';
 import { isStrayName } from '../base/files/stray-names.js';
 import { runOffThread } from '../base/files/sync-steps.js';
 import { DATA_FAMILIES } from '../engine/key.js';
-import { unlockDamagedWorkdir } from '../engine/unlock-workdir.js';
+import { unlockCorruptWorkdir } from '../engine/unlock-workdir.js';
 import { corruptionHint } from '../raftstore/repair/corruption-hint.js';
 
 /** What could not be read, and what that means for the rest. */
@@ -202,7 +202,7 @@ interface OpenSalvage {
 }
 
 function openSalvage(workdir: string, keepDoubtful: boolean, onLoss?: LossListener): OpenSalvage {
-  const env = unlockDamagedWorkdir(createNodeEnv({ keepAccessTimes: true }), workdir);
+  const env = unlockCorruptWorkdir(createNodeEnv({ keepAccessTimes: true }), workdir);
   const readable = { ...env, fs: withBadSectors(env.fs) };
   const inspection = openInspection(readable, workdir, { withoutCurrent: true });
   try {

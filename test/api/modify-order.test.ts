@@ -1,13 +1,13 @@
 /** Tests how `modify` of a plain collection waits for the writes in the write queue. The conformance suite has the usual cases. */
 import { expect, it, vi } from 'vitest';
-import type { Db } from '../../src/api/db.js';
+import type { ByteDb } from '../../src/api/db.js';
 import { ENCODINGS, startEmbedded } from '../conformance/forms.js';
 
 const increment = (n: number): number => n + 1;
 
 async function start() {
   const form = await startEmbedded('one process');
-  const queue = (form.db as unknown as Db).parts.mustWrite('put');
+  const queue = (form.db as unknown as ByteDb).parts.mustWrite('put');
   return { form, queue, rows: form.db.collection<string, number>('rows', ENCODINGS) };
 }
 

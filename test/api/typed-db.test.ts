@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { Db as ByteDb } from '../../src/api/db.js';
+import { ByteDb } from '../../src/api/db.js';
 import { openDb } from '../../src/api/open.js';
 import { TypedDb } from '../../src/api/typed-db.js';
 import { newEnv, openTexts } from './fixture.js';

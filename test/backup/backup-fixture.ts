@@ -5,7 +5,7 @@ import { restoreWith } from '../../src/backup/restore/restore-workdir.js';
 import type { TargetOptions } from '../../src/backup/target/target.js';
 import { checkWorkdir } from '../../src/engine/inspect/check-workdir.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import type { StepPolicy } from '../../src/sim/env/inline-executor.js';
+import type { StepPolicy } from '../../src/sim/env/sim-executor.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import { findPlainFile, SIM_KEY } from '../../src/sim/world/encryption.js';

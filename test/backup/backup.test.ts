@@ -13,7 +13,7 @@ import { IoError, NokvError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import { runBlocking } from '../../src/base/files/sync-steps.js';
 import { writeMode } from '../../src/engine/files/mode-file.js';
-import { randomSteps } from '../../src/sim/env/inline-executor.js';
+import { randomSteps } from '../../src/sim/env/sim-executor.js';
 import { SMALL } from '../crash/simulation.js';
 import { seeds } from '../depth.js';
 import { flip } from '../engine/db-fixture.js';

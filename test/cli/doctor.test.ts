@@ -8,7 +8,7 @@ import type { Diagnosis } from '../../src/diagnose/checks/diagnosis.js';
 import { backupTexts } from '../../src/pd/ui/format.js';
 import { diagnoseProcess } from '../../src/diagnose/checks/process-checks.js';
 import { alarmTexts } from '../../src/rpc/messages/alarm-text.js';
-import { RUN_MANUALLY } from '../../src/sim/env/inline-executor.js';
+import { RUN_MANUALLY } from '../../src/sim/env/sim-executor.js';
 import { timestampOf } from '../../src/base/time/timestamp.js';
 import type { ReportedOperator, StoresReport, StoreState } from '../../src/rpc/messages/pd.js';
 import type { RegionStatus } from '../../src/rpc/messages/status.js';

@@ -1,7 +1,7 @@
 /** The rows of an encrypted store reach a plain target only if the user asks for that. */
 import { beforeEach, describe, expect, it, vi } from 'vitest';
 import { openTarget } from '../../src/backup/target/target.js';
-import { withKeys } from '../../src/base/keys.js';
+import { withKeys } from '../../src/base/encryption-keys/keys.js';
 import { Nodes } from '../../src/client/routing/nodes.js';
 import { connectAndBackUp } from '../../src/cluster-backup/backup-cluster.js';
 import { followCluster } from '../../src/cluster-backup/follow/follow-cluster.js';

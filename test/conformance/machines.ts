@@ -8,7 +8,7 @@ import { forbidHostSyncs } from '../host-syncs.js';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { startJob } from '../../src/engine/jobs.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import { InlineExecutor } from '../../src/sim/env/inline-executor.js';
+import { SimExecutor } from '../../src/sim/env/sim-executor.js';
 import type { SimPlatform } from '../../src/sim/env/mem-fs.js';
 import { SharedMachine } from '../../src/sim/world/shared-machine.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
@@ -101,7 +101,7 @@ function realMachine(): Machine {
       nextTurn: () => real.nextTurn(),
     };
     const { fs, log } = env;
-    return { ...env, clock, executor: new InlineExecutor(startJob, { clock, fs, log }) };
+    return { ...env, clock, executor: new SimExecutor(startJob, { clock, fs, log }) };
   };
   return {
     open: (options, directory = 'db') =>

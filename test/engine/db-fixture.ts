@@ -2,7 +2,7 @@
 import { type Db, openDb } from '../../src/engine/db.js';
 import { startJob } from '../../src/engine/jobs.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import type { StepPolicy } from '../../src/sim/env/inline-executor.js';
+import type { StepPolicy } from '../../src/sim/env/sim-executor.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { createSimEnv, type SimEnv, type SimEnvOptions } from '../../src/sim/env/sim-env.js';
 

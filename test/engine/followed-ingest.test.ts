@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { TableWriter } from '../../src/engine/external/table-writer.js';
 import { walName } from '../../src/engine/files/file-names.js';
-import { RUN_MANUALLY } from '../../src/sim/env/inline-executor.js';
+import { RUN_MANUALLY } from '../../src/sim/env/sim-executor.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import { createDbEnv, FLUSH_MANUALLY, openSim, rowsOf, TINY, WORKDIR } from './db-fixture.js';

@@ -3,9 +3,9 @@ import { type Env, SILENT_LOG } from '../../src/base/env.js';
 import { startJob } from '../../src/engine/jobs.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { NodeFs } from '../../src/env/node-fs.js';
-import { InlineExecutor } from '../../src/sim/env/inline-executor.js';
+import { SimExecutor } from '../../src/sim/env/sim-executor.js';
 
 export function realDisk(): Env {
   const env = { ...createNodeEnv({ log: SILENT_LOG }), fs: new NodeFs() };
-  return { ...env, executor: new InlineExecutor(startJob, env) };
+  return { ...env, executor: new SimExecutor(startJob, env) };
 }

@@ -26,7 +26,7 @@ async function poisonedWith(poison: (version: number) => Partial<RegionEntry>) {
   const { node, region: row } = peers.find(({ isLeader }) => isLeader) as Peer;
   const version = row.maxVersion + 1;
   const head = {
-    rangeVersion: row.rangeVersion,
+    epochVersion: row.epochVersion,
     version,
     timeMs: row.nowMs,
     safePoint: 0,

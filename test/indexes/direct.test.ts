@@ -7,7 +7,7 @@ import type { StoredEntry } from '../../src/engine/read/entry-scan.js';
 import type { RowEntry } from '../../src/requests/types.js';
 import type { DefinedRows } from '../../src/indexes/defined-rows.js';
 import { IndexedRowWriter } from '../../src/indexes/write/row-writer.js';
-import { CollectionWriteQueue } from '../../src/indexes/cluster/write-queue.js';
+import { CollectionWriteQueue } from '../../src/indexes/cluster/collection-write-queue.js';
 import { WRITE_NAMES, writeOf } from '../../src/indexes/write/writes.js';
 import { repetitions } from '../depth.js';
 import { newEnv } from '../api/fixture.js';

@@ -1,13 +1,13 @@
 /** The runs in which an embedded database queues its writes to defined collections. test/conformance has the guarantees that they keep. */
 import { describe, expect, it } from 'vitest';
 import type { Database } from '../../src/api/database.js';
-import type { Db } from '../../src/api/db.js';
+import type { ByteDb } from '../../src/api/db.js';
 import { openBytes } from '../../src/api/open-bytes.js';
 import type { NokvError } from '../../src/base/errors.js';
 import { MIB } from '../../src/base/limits.js';
 import type { DefinedRows } from '../../src/indexes/defined-rows.js';
 import { markCollection } from '../../src/indexes/tools/tools.js';
-import { CollectionWriteQueue } from '../../src/indexes/cluster/write-queue.js';
+import { CollectionWriteQueue } from '../../src/indexes/cluster/collection-write-queue.js';
 import { WRITE_NAMES, writeOf } from '../../src/indexes/write/writes.js';
 import { LocalMachine } from '../members/local-machine.js';
 import { killOwner } from '../members/owner-death.js';
@@ -38,7 +38,7 @@ const range = (length: number) => Array.from({ length }, (_, i) => i);
 async function join(machine: LocalMachine, options: object) {
   const program = machine.start();
   const db = (await openBytes(program.env, '/db', options)) as unknown as Database &
-    Pick<Db, 'flush' | 'settle' | 'parts'>;
+    Pick<ByteDb, 'flush' | 'settle' | 'parts'>;
   const users = await defineUsers(db);
   await users.index('email', EMAIL);
   await users.index('city', CITY);

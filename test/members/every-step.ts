@@ -5,7 +5,7 @@ import { runSeed, type SimRun } from '../../src/sim/run.js';
 import { DefinedPipelines } from '../../src/sim/scenarios/members/defined.js';
 import { CALM_MS, Group, type Life } from '../../src/sim/scenarios/members/group.js';
 import { MEMBERS } from '../../src/sim/scenarios/members/members.js';
-import { Bank } from '../../src/sim/scenarios/members/transactions.js';
+import { MemberBank } from '../../src/sim/scenarios/members/transactions.js';
 import type { Violation } from '../../src/sim/violation.js';
 import { IS_FULL } from '../depth.js';
 
@@ -34,7 +34,7 @@ export async function dieAtStep(
         // The definition of a collection and its indexes adds many steps.
         const workloads = all.filter((one) => IS_FULL || !(one instanceof DefinedPipelines));
         // These transfers share a snapshot, so a new owner must not accept one whose rival the previous owner has committed.
-        const rivals = [new Bank(), new Bank()];
+        const rivals = [new MemberBank(), new MemberBank()];
         await Promise.all([...workloads, ...rivals].map((workload) => workload.step(user)));
         if (hasClosed) return;
         hasClosed = true;

@@ -3,7 +3,7 @@
  * drive them, and time passes only when the test advances the clock.
  */
 import { setImmediate } from 'node:timers';
-import type { Db } from '../../src/api/db.js';
+import type { ByteDb } from '../../src/api/db.js';
 import { openBytes } from '../../src/api/open-bytes.js';
 import type {
   Connection,
@@ -123,7 +123,7 @@ export class LocalMachine {
     options: OpenOptions = {},
     workdir = '/db',
     memoryBytes?: number,
-  ): Promise<Process & { db: Db }> {
+  ): Promise<Process & { db: ByteDb }> {
     const process = this.start(memoryBytes);
     const db = await openBytes(process.env, workdir, { multiProcess: true, ...options });
     return Object.assign(process, { db });

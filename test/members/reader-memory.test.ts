@@ -1,14 +1,14 @@
 /** A reader must recycle its arenas, because the garbage collector lets dropped ones pile up. */
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import type { Db } from '../../src/api/db.js';
+import type { ByteDb } from '../../src/api/db.js';
 import { KIB } from '../../src/base/limits.js';
-import { RUN_MANUALLY } from '../../src/sim/env/inline-executor.js';
+import { RUN_MANUALLY } from '../../src/sim/env/sim-executor.js';
 import { LocalMachine } from './local-machine.js';
 
 const READER = { readOnly: true, memtableBytes: 64 * KIB, memtableCount: 2 };
 
 /** Returns a function that counts the different arenas which the database has acquired from now on. */
-function countArenas(db: Db): () => number {
+function countArenas(db: ByteDb): () => number {
   const spy = vi.spyOn(db.parts.core.pool, 'acquire');
   onTestFinished(() => spy.mockRestore());
   return () => new Set(spy.mock.results.map(({ value }): unknown => value)).size;

@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { DefinedCollection } from '../../src/api/database.js';
-import type { Db } from '../../src/api/db.js';
+import type { ByteDb } from '../../src/api/db.js';
 import { leaseMsFor } from '../../src/engine/txn/wait-lines.js';
 import { Places } from '../../src/members/member/places.js';
 import { Turn } from '../../src/members/owner/turns.js';
@@ -40,7 +40,7 @@ function increment(
   );
 }
 
-async function countersOf(db: Db, kind: string): Promise<Counters> {
+async function countersOf(db: ByteDb, kind: string): Promise<Counters> {
   if (kind === 'plain') return db.collection('counters', ENCODINGS) as unknown as Counters;
   const rows = (await db.define('counters', ENCODINGS)) as DefinedCollection<
     string,

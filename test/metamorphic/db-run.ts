@@ -19,7 +19,7 @@ import type { DbIterator } from '../../src/engine/read/db-iterator.js';
 import { OwnedRows, type Row } from '../../src/engine/read/row.js';
 import type { Scan } from '../../src/engine/read/scan.js';
 import type { Snapshot } from '../../src/engine/read/snapshot.js';
-import { randomSteps } from '../../src/sim/env/inline-executor.js';
+import { randomSteps } from '../../src/sim/env/sim-executor.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { SIM_START_MS, SimClock } from '../../src/sim/env/sim-clock.js';
 import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';

@@ -69,7 +69,7 @@ const SHARED_WITH_CLUSTER = [
   'indexes/cluster/claim-order.ts',
   'indexes/cluster/deferred-scan.ts',
   'indexes/cluster/index-scan.ts',
-  'indexes/cluster/write-queue.ts',
+  'indexes/cluster/collection-write-queue.ts',
 ];
 
 describe('the library', () => {

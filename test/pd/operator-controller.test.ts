@@ -49,7 +49,7 @@ describe('a learner whose snapshot is slow', () => {
   ): Promise<number | undefined> {
     const registry = new Registry([], 0);
     let [isAdded, isRemoved] = [!isMoved, false];
-    const ask: StoreCaller['ask'] = (_, call) => {
+    const ask: StoreCaller['send'] = (_, call) => {
       if (call.kind === 'members' && call.isAdded) isAdded = true;
       else isRemoved = true;
       return Promise.resolve(statusOf(1, []));
@@ -58,7 +58,7 @@ describe('a learner whose snapshot is slow', () => {
       ...{ env: new SimulatedWorld(1).clientEnv(), registry, clusterId: 'c-1' },
       drained: new Set(isMoved ? [1] : []),
       options: { ...DEFAULT_SCHEDULE, replicas: 1 },
-      caller: { ask, createPeer: () => Promise.resolve(12), merge: () => Promise.resolve() },
+      caller: { send: ask, createPeer: () => Promise.resolve(12), merge: () => Promise.resolve() },
       confirm: () => Promise.resolve(),
     });
     const region = { ...regionOf(1, '', ''), progress: [{ storeId: 1, match: 9, isActive: true }] };

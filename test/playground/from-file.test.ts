@@ -14,7 +14,7 @@ import { bootstrapStore } from '../../src/node/store/bootstrap-store.js';
 import { readStoreConfig } from '../../src/node/store/store-config.js';
 import { Playground } from '../../src/playground/playground.js';
 import { HardState } from '../../src/raft/core/index.js';
-import { RaftLog } from '../../src/raft/log/raft-log.js';
+import { RaftLogStore } from '../../src/raft/log/raft-log-store.js';
 import { runInProcess } from '../cli/in-process.js';
 import { goForm } from '../config/go-form.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
@@ -121,7 +121,7 @@ it('does not go on if the unfinished workdir has voted in its first segment', as
   await killedUp(async (storeId, place) => {
     await bootstrapStore(storeId, place);
     rmSync(join(place.workdir, 'raft'), { recursive: true });
-    const log = await RaftLog.open(createNodeEnv(), place.workdir, undefined);
+    const log = await RaftLogStore.open(createNodeEnv(), place.workdir, undefined);
     log.append(1, [], new HardState(7, 2, 0));
     log.write();
     log.close();

@@ -64,7 +64,7 @@ async function apply(
     onApplied: (_: unknown, region: RegionMeta) => (batch.region = region),
   };
   const head = {
-    rangeVersion: 4,
+    epochVersion: 4,
     version: 1,
     timeMs: 1,
     safePoint: 0,
@@ -111,7 +111,7 @@ describe('the applier', () => {
       { split: SPLIT, closed: 301 },
       writeAt(400),
     ]);
-    expect(region).toMatchObject({ applied: 23, rangeVersion: 5, maxVersion: 301 });
+    expect(region).toMatchObject({ applied: 23, epochVersion: 5, maxVersion: 301 });
     expect(created).toMatchObject([
       { maxVersion: 300, safePoint: 60, parents: [{ regionId: 1, version: 300 }] },
     ]);
@@ -128,7 +128,7 @@ describe('the applier', () => {
   const COMMIT = {
     merge: {
       kind: 'commit',
-      memberVersion: 1,
+      confVersion: 1,
       source: { ...SOURCE, maxVersion: 300, safePoint: 60, nowMs: 2000 },
     },
   } as const;

@@ -1,7 +1,7 @@
 /** A store whose start fails must not keep running on its closed database. */
 import { expect, it, vi } from 'vitest';
 import { readMode, SEEDED, writeMode } from '../../src/engine/files/mode-file.js';
-import { RaftLog } from '../../src/raft/log/raft-log.js';
+import { RaftLogStore } from '../../src/raft/log/raft-log-store.js';
 import { Bootstrap } from '../../src/raftstore/lifecycle/bootstrap.js';
 import { openStore } from '../../src/raftstore/lifecycle/open-store.js';
 import { silentTransport } from '../../src/rpc/net/silent-transport.js';
@@ -29,7 +29,7 @@ async function seeded() {
 
 it('runs no iteration before the workdir durably counts as served', async () => {
   const { env, open } = await seeded();
-  const writes = vi.spyOn(RaftLog.prototype, 'write');
+  const writes = vi.spyOn(RaftLogStore.prototype, 'write');
   let earlyWrites: number | undefined;
   env.fs.onDirectorySync = (complete) => {
     if (earlyWrites !== undefined || readMode(env.fs, WORKDIR).mode === SEEDED) return complete();

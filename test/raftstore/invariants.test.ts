@@ -28,7 +28,7 @@ describe('assertAdvances', () => {
   const previous: RegionMeta = {
     ...bootstrappedRegion(1, 11, new Map([[1, 11]]), undefined),
     ...range('b', 'm'),
-    ...{ applied: 5, appliedTerm: 5, rangeVersion: 5, memberVersion: 5 },
+    ...{ applied: 5, appliedTerm: 5, epochVersion: 5, confVersion: 5 },
     ...{ maxVersion: 5, safePoint: 5, nowMs: 5 },
   };
 
@@ -37,8 +37,8 @@ describe('assertAdvances', () => {
     ['peer id', { peerId: 12 }],
     ['applied index', { applied: 4 }],
     ['applied term', { appliedTerm: 4 }],
-    ['epoch version only grows', { rangeVersion: 4 }],
-    ['conf version', { memberVersion: 4 }],
+    ['epoch version only grows', { epochVersion: 4 }],
+    ['conf version', { confVersion: 4 }],
     ['highest data version', { maxVersion: 4 }],
     ['safe point', { safePoint: 4 }],
     ['region time', { nowMs: 4 }],
@@ -52,7 +52,7 @@ describe('assertAdvances', () => {
 
   it('accepts equal metadata, and a new range with a new epoch', () => {
     expect(() => assertAdvances(previous, { ...previous, ...range('b', 'm') })).not.toThrow();
-    const split = { ...previous, ...range('b', 'k'), rangeVersion: 6, applied: 6 };
+    const split = { ...previous, ...range('b', 'k'), epochVersion: 6, applied: 6 };
     expect(() => assertAdvances(previous, split)).not.toThrow();
   });
 });
@@ -78,10 +78,10 @@ describe('assertProposable', () => {
     ...bootstrappedRegion(1, 11, new Map([[1, 11]]), undefined),
     ...range('b', 'm'),
   };
-  const { rangeVersion } = region;
+  const { epochVersion } = region;
   const entryOf = (change: Partial<RegionEntry>): RegionEntry => ({
     ...{
-      rangeVersion,
+      epochVersion,
       version: 9,
       timeMs: 1,
       safePoint: 0,
@@ -98,7 +98,7 @@ describe('assertProposable', () => {
   });
   const merge = (version: number): Partial<RegionEntry> => {
     const source = { ...region, regionId: 2, dependsOn: { regionId: 1, version, index: 3 } };
-    return { merge: { kind: 'commit', memberVersion: 1, source } };
+    return { merge: { kind: 'commit', confVersion: 1, source } };
   };
 
   it.each<[string, Partial<RegionEntry>, Partial<RegionEntry>]>([
@@ -106,7 +106,7 @@ describe('assertProposable', () => {
     ['only a transaction', write('c'), write('c', 8)],
     ['its ingested rows', ingest('l'), ingest('m')],
     ['keys in both regions', split('c'), split('b')],
-    ['a merge commits', merge(rangeVersion), merge(rangeVersion - 1)],
+    ['a merge commits', merge(epochVersion), merge(epochVersion - 1)],
   ])('checks: %s', (message, right, wrong) => {
     expect(() => assertProposable(region, entryOf(right), false)).not.toThrow();
     expect(() => assertProposable(region, entryOf(wrong), false)).toThrow(message);
@@ -130,7 +130,7 @@ describe('a running store', () => {
     const target = two.peerOn(victim, 1);
     onTestFinished(
       wrapMethod(Peer.prototype, 'onApplied', function (original, entries, region, ...rest) {
-        const next = this === target ? { ...region, rangeVersion: 0 } : region;
+        const next = this === target ? { ...region, epochVersion: 0 } : region;
         original.call(this, entries, next, ...rest);
       }),
     );
@@ -182,7 +182,7 @@ describe('a running store', () => {
         SnapshotInstaller.prototype,
         'install',
         function (original, peer, snapshot, paths, origin) {
-          return original.call(this, peer, { ...snapshot, memberVersion: 0 }, paths, origin);
+          return original.call(this, peer, { ...snapshot, confVersion: 0 }, paths, origin);
         },
       ),
     );

@@ -102,7 +102,7 @@ export class LeaderState {
     const result = evaluate({ db, region, draft, writes, locks: this.#view, limits: LIMITS });
     const { timeMs, commands, operations, changes, names } = draft;
     const entry = {
-      rangeVersion: 4,
+      epochVersion: 4,
       version,
       timeMs,
       safePoint: 0,

@@ -6,7 +6,7 @@ import type { ReadSnapshot } from '../../src/rpc/messages/kv.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { SimClock } from '../../src/sim/env/sim-clock.js';
 import { createSimEnv, type RecordingLog } from '../../src/sim/env/sim-env.js';
-import type { RaftLogOptions } from '../../src/raft/log/raft-log.js';
+import type { RaftLogOptions } from '../../src/raft/log/raft-log-store.js';
 import type { Evaluators } from '../../src/raftstore/execute/evaluator.js';
 import type { LogLimits } from '../../src/raftstore/lifecycle/log-budget.js';
 import {

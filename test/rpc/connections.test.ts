@@ -213,7 +213,7 @@ describe('PeerTransport', () => {
     [message.from, message.term] = [11, term];
     return {
       kind: 'raft',
-      envelope: { regionId: 1, rangeVersion: 1, memberVersion: 1, message },
+      envelope: { regionId: 1, epochVersion: 1, confVersion: 1, message },
     };
   };
   const terms = (of: FakeService): number[] =>

@@ -588,54 +588,54 @@ export class RandomMessages {
         new Map(this.#list(() => [this.#int(), this.#int()] as const));
       const isStarted = this.#random.chance(1, 2);
       const kept = this.#maybe(pairs);
-      const note = { regionId, storeId: this.#int(), peerId: this.#int(), kept, isStarted };
-      return { kind: 'first-start', note };
+      const payload = { regionId, storeId: this.#int(), peerId: this.#int(), kept, isStarted };
+      return { kind: 'first-start', payload };
     }
     if (this.#random.chance(1, 6)) {
-      const [peerId, memberVersion] = [this.#int(), this.#int()];
+      const [peerId, confVersion] = [this.#int(), this.#int()];
       const isRemoved = this.#random.chance(1, 2);
-      return { kind: 'removal', note: { regionId, peerId, memberVersion, isRemoved } };
+      return { kind: 'removal', payload: { regionId, peerId, confVersion, isRemoved } };
     }
     if (this.#random.chance(1, 6)) {
       const [into, version, index] = [this.#int(), this.#int(), this.#int()];
       const state = this.#oneOf(['ready', 'waiting', 'over', 'taken', 'free'] as const);
-      return { kind: 'merge', note: { regionId, into, version, index, state } };
+      return { kind: 'merge', payload: { regionId, into, version, index, state } };
     }
     if (this.#random.chance(1, 6)) {
-      const note = { regionId, term: this.#int(), index: this.#int() };
+      const payload = { regionId, term: this.#int(), index: this.#int() };
       return {
         kind: 'hibernate',
-        note: note.term % 2 === 0 ? note : { ...note, floor: 1 + this.#random.below(1e9) },
+        payload.term % 2 === 0 ? payload : { ...payload, floor: 1 + this.#random.below(1e9) },
       };
     }
     if (this.#random.chance(1, 12)) {
-      return { kind: 'repair', note: { regionId, peerId: this.#int() } };
+      return { kind: 'repair', payload: { regionId, peerId: this.#int() } };
     }
     if (this.#random.chance(1, 6)) {
       const [handicap, syncUs] = [this.#int(), this.#int()];
       const spareBytes = this.#oneOf([0, 16_384, Infinity]);
       const unfitRegions = this.#list(() => this.#int());
-      return { kind: 'fitness', note: { handicap, syncUs, spareBytes, unfitRegions } };
+      return { kind: 'fitness', payload: { handicap, syncUs, spareBytes, unfitRegions } };
     }
     if (this.#random.chance(1, 6)) {
-      return { kind: 'clock', note: { wallMs: this.#int(), offsetMs: this.#int() } };
+      return { kind: 'clock', payload: { wallMs: this.#int(), offsetMs: this.#int() } };
     }
     if (this.#random.chance(1, 6)) {
       const [from, to, identity] = [this.#int(), this.#int(), this.#int()];
       const isDecided = this.#random.chance(1, 2);
-      return { kind: 'identity', note: { regionId, from, to, identity, isDecided } };
+      return { kind: 'identity', payload: { regionId, from, to, identity, isDecided } };
     }
     const [ticket, file, at] = [this.#int(), this.#int(), this.#int()];
     if (this.#random.chance(1, 4)) {
       const isDone = this.#random.chance(1, 2);
-      return { kind: 'pull', note: { regionId, ticket, file, at, isDone } };
+      return { kind: 'pull', payload: { regionId, ticket, file, at, isDone } };
     }
     if (this.#random.chance(1, 4)) {
       const state = this.#oneOf(['gone', 'waits', 'data'] as const);
       const [files, fileBytes, data] = [this.#int(), this.#int(), this.#bytes()];
       return {
         kind: 'snapshot-chunk',
-        note: { regionId, ticket, state, files, file, fileBytes, at, data },
+        payload: { regionId, ticket, state, files, file, fileBytes, at, data },
       };
     }
     const message = new Message(this.#random.below(24), this.#int());
@@ -657,7 +657,7 @@ export class RandomMessages {
       const confState = new ConfState(ids(), ids(), ids(), ids(), this.#random.chance(1, 2));
       return new Snapshot(this.#int(), this.#int(), confState, this.#bytes());
     });
-    const versions = { rangeVersion: this.#int(), memberVersion: this.#int() };
+    const versions = { epochVersion: this.#int(), confVersion: this.#int() };
     return { kind: 'raft', envelope: { regionId, ...versions, message } };
   }
 }

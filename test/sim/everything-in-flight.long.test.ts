@@ -19,7 +19,7 @@ import { contentOf, differences } from './content.js';
 import { Ledger, pick } from './ledger.js';
 import { type Crash, type Ingested, MixedLife, type Plan } from './mixed-life.js';
 import { keyOfSeed } from '../encryption.js';
-import { withKeys } from '../../src/base/keys.js';
+import { withKeys } from '../../src/base/encryption-keys/keys.js';
 
 const SEEDS = seeds(8, 20);
 const TRACE = process.env['TRACE'];

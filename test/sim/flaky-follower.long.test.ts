@@ -9,7 +9,7 @@ import { Prng } from '../../src/base/prng.js';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { startJob } from '../../src/engine/jobs.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import { randomSteps } from '../../src/sim/env/inline-executor.js';
+import { randomSteps } from '../../src/sim/env/sim-executor.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import { History, readContent } from '../crash/history.js';

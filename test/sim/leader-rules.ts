@@ -6,7 +6,7 @@ import type { Guarantee } from '../../src/sim/violation.js';
 import type { Edit, KnownBug } from './known-bugs.js';
 
 const REQUEST_EVALUATOR = 'raftstore/write/request-evaluator.ts';
-const WRITE_QUEUE = 'raftstore/write/write-queue.ts';
+const WRITE_QUEUE = 'raftstore/write/region-write-queue.ts';
 const WRITE_ROWS = 'raftstore/execute/write-rows.ts';
 const READ_ROWS = 'raftstore/execute/read-rows.ts';
 const EVALUATOR = 'redis/backend/leader/redis-evaluator.ts';

@@ -15,7 +15,7 @@ import type { BatchInput } from '../../src/requests/types.js';
 import type { Snapshot } from '../../src/engine/read/snapshot.js';
 import type { Transaction } from '../../src/engine/txn/transaction.js';
 import { WriteQueue } from '../../src/engine/write/write-queue.js';
-import { randomSteps } from '../../src/sim/env/inline-executor.js';
+import { randomSteps } from '../../src/sim/env/sim-executor.js';
 import type { CrashPolicy } from '../../src/sim/env/mem-crash.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { SIM_START_MS, SimClock } from '../../src/sim/env/sim-clock.js';

@@ -5,7 +5,7 @@
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import { randomSteps as randomSlices } from '../../src/sim/env/inline-executor.js';
+import { randomSteps as randomSlices } from '../../src/sim/env/sim-executor.js';
 import type { CrashPolicy } from '../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { checkCrashed } from '../crash/crash-check.js';

@@ -3,7 +3,7 @@ import type { Guarantee } from '../../src/sim/violation.js';
 import type { KnownBug } from './known-bugs.js';
 
 const PROPOSALS = 'write/proposals.ts';
-const QUEUE = 'write/write-queue.ts';
+const QUEUE = 'write/region-write-queue.ts';
 const WRONG_RESULTS: readonly Guarantee[] = [
   'linearizable',
   'transactions',
@@ -80,7 +80,7 @@ export const ROUND_RULES: readonly KnownBug[] = [
   without(
     'an entry of an earlier epoch is answered at its commit',
     'rounds',
-    [PROPOSALS, ' && proposal.entry.rangeVersion === rangeVersion', ''],
+    [PROPOSALS, ' && proposal.entry.epochVersion === epochVersion', ''],
     WRONG_RESULTS,
     // These two rules keep a leader from proposing such an entry at all.
     [QUEUE, 'if (this.isBlocked) return;', 'if (this.#isPaused) return;'],

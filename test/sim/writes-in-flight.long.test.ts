@@ -9,7 +9,7 @@ import { openDb } from '../../src/engine/db.js';
 import { checkWorkdir } from '../../src/engine/inspect/check-workdir.js';
 import { startJob } from '../../src/engine/jobs.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import { randomSteps } from '../../src/sim/env/inline-executor.js';
+import { randomSteps } from '../../src/sim/env/sim-executor.js';
 import type { CrashPolicy } from '../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../src/sim/env/sim-env.js';
@@ -20,7 +20,7 @@ import { seeds } from '../depth.js';
 import { failAnything, failWrite } from './random-faults.js';
 import { randomWrites } from './random-writes.js';
 import { keyOfSeed } from '../encryption.js';
-import { withKeys } from '../../src/base/keys.js';
+import { withKeys } from '../../src/base/encryption-keys/keys.js';
 
 const SEEDS = seeds(30, 90);
 

@@ -7,7 +7,7 @@ import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import type { Db } from '../../src/engine/db.js';
-import { randomSteps } from '../../src/sim/env/inline-executor.js';
+import { randomSteps } from '../../src/sim/env/sim-executor.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { abandon, openOn, SMALL } from '../crash/simulation.js';
 import { IS_REPLAY, seeds } from '../depth.js';

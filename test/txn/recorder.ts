@@ -8,7 +8,7 @@ import { Prng } from '../../src/base/prng.js';
 import { type Db, openDb } from '../../src/engine/db.js';
 import type { OpenOptions } from '../../src/engine/options.js';
 import type { Isolation, Transaction } from '../../src/engine/txn/transaction.js';
-import { randomSteps } from '../../src/sim/env/inline-executor.js';
+import { randomSteps } from '../../src/sim/env/sim-executor.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import { createDbEnv, text, TINY, WORKDIR } from '../engine/db-fixture.js';
 import type { Found, Op, Txn } from '../../src/sim/check/transactions.js';

@@ -9,7 +9,7 @@ import { LOCK_NAME } from '../../base/files/marker-names.js';
 import { lockOffThread, lockPatiently } from '../../base/files/patient-lock.js';
 import { runBlocking, runOffThread } from '../../base/files/sync-steps.js';
 import { newKey } from '../../base/crypto/secret-key.js';
-import { keysOf } from '../../base/keys.js';
+import { keysOf } from '../../base/encryption-keys/keys.js';
 import { newIdentity } from '../../engine/files/unique-identity.js';
 import { removeDirectorySteps } from './restore-directory.js';
 

@@ -3,7 +3,7 @@ import { parseKeyFiles, WORKDIR_KEY_FILE } from '../../base/crypto/key-file.js';
 import type { Fs } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { WORKDIR_KEY_NAMES } from '../../base/files/marker-names.js';
-import type { Keys, SecretKey } from '../../base/key-types.js';
+import type { Keys, SecretKey } from '../../base/encryption-keys/key-types.js';
 
 /**
  * Returns the first key that the workdir's key files still name. After `changeKey`, the user may have thrown the other keys away, so a

@@ -9,7 +9,7 @@ import {
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import { WORKDIR_KEY_NAMES } from '../../base/files/marker-names.js';
-import { isKeyError } from '../../base/key-errors.js';
+import { isKeyError } from '../../base/encryption-keys/key-errors.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import { readEncryption } from '../../engine/encryption/key-files.js';
 import { checkTarget, type TargetOptions, withTarget } from '../target/target.js';

@@ -12,7 +12,7 @@ import { NONCE_BYTES, seal, TAG_BYTES, unseal } from '../../base/crypto/gcm.js';
 import { KEY_ID_BYTES, secretBytes } from '../../base/crypto/secret-key.js';
 import type { Env } from '../../base/env.js';
 import { CorruptionError } from '../../base/errors.js';
-import type { SecretKey } from '../../base/key-types.js';
+import type { SecretKey } from '../../base/encryption-keys/key-types.js';
 import { KIB } from '../../base/limits.js';
 import type { ObjectSource } from '../../base/object-store.js';
 
@@ -26,7 +26,7 @@ const TURN_PIECES = 16;
 
 export type SealingEnv = Pick<Env, 'clock' | 'simulatedSecrets'>;
 
-export function sealedLength(bytes: number): number {
+function sealedLength(bytes: number): number {
   return HEADER_BYTES + bytes + TAG_BYTES * (Math.floor(bytes / PIECE_BYTES) + 1);
 }
 

@@ -24,8 +24,8 @@ import {
   SEALED_NAME,
   SEALED_RECORD_NAME,
 } from '../../base/files/marker-names.js';
-import { keyError } from '../../base/key-errors.js';
-import type { Keys, SecretKey } from '../../base/key-types.js';
+import { keyError } from '../../base/encryption-keys/key-errors.js';
+import type { Keys, SecretKey } from '../../base/encryption-keys/key-types.js';
 import type { ObjectStore, TargetKeyState, TargetLock } from '../../base/object-store.js';
 import { isPlainMarker, recordId } from '../format.js';
 import { KeyFileKeeper, readCopies } from './key-file-keeper.js';

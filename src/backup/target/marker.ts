@@ -10,7 +10,7 @@ import {
   KEY_NAME,
   SEALED_RECORD_NAME,
 } from '../../base/files/marker-names.js';
-import { keyError } from '../../base/key-errors.js';
+import { keyError } from '../../base/encryption-keys/key-errors.js';
 import type { ObjectStore, TargetContent, TargetLock } from '../../base/object-store.js';
 import { checkMarker, encodeMarker, keyIdOfMarker, MARKER_HINT, recordId } from '../format.js';
 import { ForwardingStore } from './forwarding-store.js';

@@ -1,6 +1,6 @@
 /** Opens the target into which a database is backed up. The rules for its key depend on the database. */
 import { NokvError } from '../../base/errors.js';
-import { keysOf, withKeys } from '../../base/keys.js';
+import { keysOf, withKeys } from '../../base/encryption-keys/keys.js';
 import type { ObjectStore } from '../../base/object-store.js';
 import type { DbParts } from '../../engine/parts.js';
 import { inheritedKey } from '../sealed/inherited-key.js';

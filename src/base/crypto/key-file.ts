@@ -10,8 +10,8 @@ import type { Env } from '../env.js';
 import { CorruptionError, FormatError } from '../errors.js';
 import { checksumLine } from '../files/checksum-line.js';
 import { jsonLine, parseObject } from '../files/json-file.js';
-import type { KeyOption, Keys, SecretKey } from '../key-types.js';
-import { keyError } from '../key-errors.js';
+import type { KeyOption, Keys, SecretKey } from '../encryption-keys/key-types.js';
+import { keyError } from '../encryption-keys/key-errors.js';
 import { NONCE_BYTES, seal, unseal } from './gcm.js';
 import { importKey, secretBytes } from './secret-key.js';
 

@@ -4,7 +4,7 @@
  */
 import { createCipheriv, createHmac, timingSafeEqual } from 'node:crypto';
 import { SEALED_NAME } from '../files/marker-names.js';
-import type { SecretKey } from '../key-types.js';
+import type { SecretKey } from '../encryption-keys/key-types.js';
 
 const TAG_BYTES = 16;
 

@@ -3,9 +3,9 @@ import { hkdfSync, randomBytes } from 'node:crypto';
 import { assert } from '../assert.js';
 import type { Env } from '../env.js';
 import { NokvError } from '../errors.js';
-import { BASE64_KEY, HEX_KEY } from '../key-names.js';
-import { noteEncryptionKey } from '../key-use.js';
-import type { KeyPurpose, Keys, SecretKey } from '../key-types.js';
+import { BASE64_KEY, HEX_KEY } from '../encryption-keys/key-names.js';
+import { noteEncryptionKey } from '../encryption-keys/key-use.js';
+import type { KeyPurpose, Keys, SecretKey } from '../encryption-keys/key-types.js';
 import { isBytes } from '../realms.js';
 
 export const KEY_BYTES = 32;
@@ -35,7 +35,7 @@ class Key implements SecretKey {
 }
 
 /** Makes `inspect` and JSON show a placeholder for these bytes, and returns them. A structured clone is an ordinary array again. */
-export function hideBytes(bytes: Uint8Array): Uint8Array {
+function hideBytes(bytes: Uint8Array): Uint8Array {
   const placeholder = { value: () => '[key]', configurable: true };
   return Object.defineProperties(bytes, {
     toJSON: placeholder,

@@ -2,7 +2,7 @@
  * Recognizes secrets in a command line and in environment variables, and removes them from text. All code that shows arguments
  * (the lock file, /debug/vars, errors, standard error) goes through this module.
  */
-import { containsKeyText, NO_KEY } from '../key-names.js';
+import { containsKeyText, NO_KEY } from '../encryption-keys/key-names.js';
 
 export const HIDDEN = '(hidden)';
 

@@ -4,17 +4,16 @@
  */
 import type { NokvErrorCode } from '../../base/errors.js';
 
-export const EXIT_OK = 0;
 export const EXIT_FAILED = 1;
 export const EXIT_USAGE = 2;
-export const EXIT_NOT_FOUND = 3;
-export const EXIT_UNHEALTHY = 4;
+const EXIT_NOT_FOUND = 3;
+const EXIT_UNHEALTHY = 4;
 export const EXIT_LOCKED = 5;
 export const EXIT_CORRUPTION = 6;
-export const EXIT_UNAVAILABLE = 7;
-export const EXIT_NO_SPACE = 8;
-export const EXIT_CONFLICT = 9;
-export const EXIT_REFUSED = 10;
+const EXIT_UNAVAILABLE = 7;
+const EXIT_NO_SPACE = 8;
+const EXIT_CONFLICT = 9;
+const EXIT_REFUSED = 10;
 export const EXIT_UNKNOWN_COMMAND = 127;
 export const EXIT_SIGINT = 130;
 export const EXIT_SIGTERM = 143;

@@ -1,6 +1,6 @@
 /** Decides which encryption keys a command uses. The help shows only the flags of those, although all are accepted. */
-import { KEY_FLAGS, KEY_OPTIONS } from '../../base/key-names.js';
-import type { KeyOption } from '../../base/key-types.js';
+import { KEY_FLAGS, KEY_OPTIONS } from '../../base/encryption-keys/key-names.js';
+import type { KeyOption } from '../../base/encryption-keys/key-types.js';
 import type { TargetRules } from './target.js';
 
 /**

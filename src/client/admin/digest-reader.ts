@@ -71,7 +71,7 @@ const hasMemberOn = ({ members }: RegionStatus, storeId: number): boolean =>
   members.some((member) => member.storeId === storeId);
 
 /** Takes snapshots from leaders, and reads digest pages from replicas. */
-export class RegionReader {
+export class DigestReader {
   readonly #clock: Clock;
   readonly #nodes: DigestNodes;
   /** The nodes that have answered at some time. The comparison waits for a restart of these nodes only. */

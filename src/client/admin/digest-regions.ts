@@ -19,7 +19,7 @@ import type { RegionStatus } from '../../rpc/messages/status.js';
 import type { AdminSession } from './admin-session.js';
 import { answeredNodes } from './cluster-status.js';
 import { type PageReader, compareReplicas, type ReplicaDigest } from './compare-replicas.js';
-import { type DigestNodes, RegionReader, type RegionSnapshot } from './digest-reader.js';
+import { type DigestNodes, DigestReader, type RegionSnapshot } from './digest-reader.js';
 import { walkRegions } from './walk-regions.js';
 
 export interface DigestOptions {
@@ -41,7 +41,7 @@ export interface ClusterDigest {
   /** The digests cover the rows that have not expired at this wall time, in milliseconds. */
   readonly asOf: number;
   /** False if a region took so long that it had to continue at a newer snapshot. Writes in flight at the start may count either way. */
-  readonly isOneMoment: boolean;
+  readonly isOneSnapshot: boolean;
   /** The sum over one healthy replica of each region. Undefined if some region has no healthy replica. */
   readonly families: FamilyTotals | undefined;
   /** Grouped by region in the order of their ids, with the leader first. */
@@ -51,14 +51,14 @@ export interface ClusterDigest {
 /** What the comparisons of all regions share. */
 interface Comparison {
   readonly clock: Clock;
-  readonly reader: RegionReader;
+  readonly reader: DigestReader;
   /** The cluster time at which expiry is evaluated. */
   readonly clusterMs: number;
   /** Called with the bytes hashed since its last call. */
   readonly onBytes: (bytes: number) => void;
 }
 
-interface ComparedRegion extends Pick<ClusterDigest, 'replicas' | 'isOneMoment'> {
+interface ComparedRegion extends Pick<ClusterDigest, 'replicas' | 'isOneSnapshot'> {
   readonly region: RegionStatus;
 }
 
@@ -91,7 +91,7 @@ export async function digestRegions(
   nodes: DigestNodes,
   options: DigestOptions,
 ): Promise<ClusterDigest> {
-  const reader = new RegionReader(clock, nodes);
+  const reader = new DigestReader(clock, nodes);
   const snapshots = await walkRegions((key) => reader.snapshotOfKey(key));
   // Digest calls take cluster time. Converting it here gives every replica the same time, even one that has not received the offset yet.
   const offsetMs = Math.max(0, ...snapshots.map(({ leader }) => leader.clock?.offsetMs ?? 0));
@@ -110,7 +110,7 @@ export async function digestRegions(
   compared.sort((a, b) => a.region.regionId - b.region.regionId);
   return {
     asOf,
-    isOneMoment: compared.every(({ isOneMoment }) => isOneMoment),
+    isOneSnapshot: compared.every(({ isOneSnapshot }) => isOneSnapshot),
     families: totalsOf(compared),
     replicas: compared.flatMap(({ replicas }) => replicas),
   };
@@ -135,7 +135,7 @@ async function compareRegion(
 ): Promise<ComparedRegion> {
   const stores = replicasOf(first);
   let [snapshot, timeMs, regionBytes] = [first, clusterMs, 0];
-  let isOneMoment = true;
+  let isOneSnapshot = true;
   // Every page states the first epoch, so that the stores report a split or merge.
   const readers = stores.map((store): PageReader => (...page) => {
     const at = { version: snapshot.version, timeMs };
@@ -147,7 +147,7 @@ async function compareRegion(
     if (clock.monotonicMs() - snapshot.takenMs < SNAPSHOT_AGE_MS_MAX) return;
     snapshot = await reader.laterSnapshot(first);
     timeMs = Math.max(clusterMs, snapshot.at.timeMs);
-    isOneMoment = false;
+    isOneSnapshot = false;
   };
   const includeWritesInFlight = async (): Promise<boolean> => {
     const later = await reader.laterSnapshot(first);
@@ -159,7 +159,7 @@ async function compareRegion(
   };
   const results = await compareReplicas(readers, onPage, includeWritesInFlight);
   const replicas = stores.map((store, i) => ({ ...(results[i] as ReplicaDigest), ...store }));
-  return { region: first.region, replicas, isOneMoment };
+  return { region: first.region, replicas, isOneSnapshot };
 }
 
 function totalsOf(compared: readonly ComparedRegion[]): FamilyTotals | undefined {

@@ -80,7 +80,7 @@ export async function waitUntilDrained(
 
 const hasEnded = ({ state }: ReportedOperator): boolean => state === 'done' || state === 'failed';
 
-export function drainProgressOf(
+function drainProgressOf(
   { stores, operators, snapshots = [] }: StoresReport,
   storeId: number,
 ): DrainProgress {

@@ -61,7 +61,7 @@ export class TsResolver {
       asked.add(address);
       for (; !isOver; await clock.sleep(RETRY_MS)) {
         const result = await witness
-          .observe(() => this.#ask(address, timestamp))
+          .observe(() => this.#request(address, timestamp))
           .catch((error: unknown) => {
             failure = error;
           });
@@ -94,7 +94,7 @@ export class TsResolver {
     return new Set([...this.#session.addresses, ...others]);
   }
 
-  async #ask(address: string, timestamp: number): Promise<ResolveTsResult> {
+  async #request(address: string, timestamp: number): Promise<ResolveTsResult> {
     try {
       const call = { kind: 'survey', timestamp, logLagMs: this.#logLagMs() } as const;
       const result = await this.#session.call('survey', address, call);

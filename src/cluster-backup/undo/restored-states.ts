@@ -6,7 +6,7 @@ import { NokvError, refineHint } from '../../base/errors.js';
 import { type ChosenBackup, chooseSource } from '../../backup/restore/restore-source.js';
 import { type TargetOptions, withTarget } from '../../backup/target/target.js';
 import type { RowRange } from '../../base/key-range.js';
-import { keysOf, withKeys } from '../../base/keys.js';
+import { keysOf, withKeys } from '../../base/encryption-keys/keys.js';
 import type { Db } from '../../engine/db.js';
 import {
   CLUSTER_VERSION_OF_PROTOCOL_4,

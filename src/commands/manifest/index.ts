@@ -2,10 +2,10 @@ import { workdirFlag } from '../../cli/flags/common-flags.js';
 import { InspectingCommand } from '../../cli/command/inspecting-command.js';
 import { lacksManifest } from '../../cli/reports/findings-text.js';
 import { manifestLines, manifestSections } from '../../cli/reports/manifest-text.js';
-import { readManifestPicture } from '../../diagnose/inspect/level-spans.js';
+import { readManifestAndLevels } from '../../diagnose/inspect/level-spans.js';
 import { manifestName, valueLogName, walName } from '../../engine/files/file-names.js';
 
-type Report = ReturnType<typeof readManifestPicture>['report'];
+type Report = ReturnType<typeof readManifestAndLevels>['report'];
 
 export default class Manifest extends InspectingCommand<typeof Manifest> {
   static override summary = 'Print the state that the manifest records.';
@@ -19,7 +19,7 @@ export default class Manifest extends InspectingCommand<typeof Manifest> {
   static override flags = { workdir: workdirFlag };
 
   override async run(): Promise<Report> {
-    const { report, spans } = readManifestPicture(this.flags.workdir);
+    const { report, spans } = readManifestAndLevels(this.flags.workdir);
     if (!this.isTerminal) await this.sections([manifestLines(report)]);
     else if (!lacksManifest(report.findings))
       await this.sections(manifestSections(report, spans, { manifestName, valueLogName, walName }));

@@ -57,14 +57,14 @@ export abstract class DigestCommand<T extends typeof Command> extends Inspecting
     const found = await this.withProgress({ label: 'Reading' }, (onProgress) =>
       ClusterAdmin.fromFlags(flags).digest({ asOf, signal: this.signal, onProgress }),
     );
-    if (!found.isOneMoment) {
+    if (!found.isOneSnapshot) {
       this.note(
         'The check took longer than old versions are kept. Each range was compared at one snapshot, but there is no overall digest',
       );
     }
-    const shown = await this.#show(found.isOneMoment ? found.families : undefined, found.asOf);
+    const shown = await this.#show(found.isOneSnapshot ? found.families : undefined, found.asOf);
     await this.#showReplicas(found);
-    return { ...shown, replicas: found.replicas.map((one) => jsonOf(one, found.isOneMoment)) };
+    return { ...shown, replicas: found.replicas.map((one) => jsonOf(one, found.isOneSnapshot)) };
   }
 
   async #show(families: FamilyTotals | undefined, asOf: number): Promise<object> {
@@ -94,12 +94,12 @@ export abstract class DigestCommand<T extends typeof Command> extends Inspecting
     };
   }
 
-  async #showReplicas({ replicas, isOneMoment }: ClusterDigest): Promise<void> {
+  async #showReplicas({ replicas, isOneSnapshot }: ClusterDigest): Promise<void> {
     await this.text('');
     await this.table(
       ['REGION', 'NODE', 'DIGEST', 'STATE'],
       replicas.map((one) => {
-        return [one.region, one.node, digestOf(one, isOneMoment) ?? '-', this.#stateOf(one)];
+        return [one.region, one.node, digestOf(one, isOneSnapshot) ?? '-', this.#stateOf(one)];
       }),
     );
     const different = replicas.filter(({ difference }) => difference !== undefined);
@@ -147,17 +147,17 @@ export default class RegionsVerify extends DigestCommand<typeof RegionsVerify> {
 }
 
 /** Returns undefined if the replica's digest is incomplete, or was computed from more than one snapshot. */
-function digestOf({ families, problem }: NodeDigest, isOneMoment: boolean): string | undefined {
-  return problem === '' && isOneMoment ? digestText(sumOfFamilies(families)) : undefined;
+function digestOf({ families, problem }: NodeDigest, isOneSnapshot: boolean): string | undefined {
+  return problem === '' && isOneSnapshot ? digestText(sumOfFamilies(families)) : undefined;
 }
 
-function jsonOf(replica: NodeDigest, isOneMoment: boolean): object {
+function jsonOf(replica: NodeDigest, isOneSnapshot: boolean): object {
   const { region, node, storeId, difference, problem } = replica;
   return {
     region,
     node,
     store_id: storeId,
-    digest: digestOf(replica, isOneMoment) ?? null,
+    digest: digestOf(replica, isOneSnapshot) ?? null,
     difference: difference === undefined ? null : spanOf(difference),
     problem,
   };

@@ -13,7 +13,7 @@ export interface LevelSpans {
 }
 
 /** Returns the state that the manifest describes. `spans` is undefined without tables. @throws NokvError NOKV_NOT_FOUND */
-export function readManifestPicture(workdir: string): {
+export function readManifestAndLevels(workdir: string): {
   report: ManifestReport;
   spans: LevelSpans | undefined;
 } {

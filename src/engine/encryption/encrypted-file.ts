@@ -13,7 +13,7 @@ import { crc32 } from '../../base/bytes/crc32.js';
 import type { FsFile, StoredFile } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
 import { writeWhole } from '../../base/files/write-whole.js';
-import type { SecretKey } from '../../base/key-types.js';
+import type { SecretKey } from '../../base/encryption-keys/key-types.js';
 import { KIB } from '../../base/limits.js';
 import { ENCRYPTED_CONTENT_AT as CONTENT_AT } from '../../log/format-version.js';
 import { LOG_HEADER_BYTES } from '../../log/record-log.js';

@@ -5,7 +5,7 @@
 import { KEY_FILES_CHECK_MS } from '../../base/crypto/key-file.js';
 import type { Env, Timer } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
-import type { WorkdirEncryption } from '../../base/key-types.js';
+import type { WorkdirEncryption } from '../../base/encryption-keys/key-types.js';
 import { keepKeyFiles, keepKeyFilesBlocking, type KeyFileContent } from './key-files.js';
 
 export class KeyFileWatch {

@@ -25,9 +25,9 @@ import {
   runOffThread,
   type SyncSteps,
 } from '../../base/files/sync-steps.js';
-import { keyError } from '../../base/key-errors.js';
-import type { Keys, SecretKey, WorkdirEncryption } from '../../base/key-types.js';
-import { keysOf } from '../../base/keys.js';
+import { keyError } from '../../base/encryption-keys/key-errors.js';
+import type { Keys, SecretKey, WorkdirEncryption } from '../../base/encryption-keys/key-types.js';
+import { keysOf } from '../../base/encryption-keys/keys.js';
 import { CURRENT_NAME, manifestName, parseFileName } from '../files/file-names.js';
 import { readCurrent } from '../manifest/current.js';
 import { PLAIN_LOG, readLabel } from './label.js';

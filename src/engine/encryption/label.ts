@@ -4,7 +4,7 @@
  */
 import { CHECKSUM_CRC32 } from '../../base/bytes/crc32.js';
 import type { Fs } from '../../base/env.js';
-import type { SecretKey } from '../../base/key-types.js';
+import type { SecretKey } from '../../base/encryption-keys/key-types.js';
 import { FORMAT_ENCRYPTED } from '../../log/format-version.js';
 import {
   encodeLogHeader,

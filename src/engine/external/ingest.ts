@@ -23,6 +23,7 @@ import { compareBytes } from '../../base/bytes/bytes.js';
 import type { Env } from '../../base/env.js';
 import { ClosedError, NokvError } from '../../base/errors.js';
 import type { EncodedRange } from '../../base/key-range.js';
+import { SerialQueue } from '../../base/serial-queue.js';
 import type { PendingIngest } from '../watch/change-history.js';
 import type { CompactionRunner } from '../background/compaction-runner.js';
 import { rangesMeet } from '../encoded-ranges.js';
@@ -98,8 +99,8 @@ export interface IngestHost {
 export class Ingester {
   readonly #host: IngestHost;
   readonly #running = new Set<Promise<unknown>>();
-  /** Resolves when no replacement is running. Replacements are serialized because adjacent ranges may share a table. */
-  #replacing: Promise<unknown> = Promise.resolve();
+  /** Replacements run one at a time, because adjacent ranges may share a table. */
+  readonly #replacements = new SerialQueue();
 
   constructor(host: IngestHost) {
     this.#host = host;
@@ -273,9 +274,7 @@ export class Ingester {
 
   /** Runs replacements one at a time. */
   #replaceNext(replace: () => Promise<IngestPlan>): Promise<IngestPlan> {
-    const replaced = this.#replacing.then(replace);
-    this.#replacing = replaced.catch(() => undefined);
-    return replaced;
+    return this.#replacements.run(replace);
   }
 
   /** Rewrites the overlapping tables before it pauses the write queue, so that other writes continue during the rewrite. */

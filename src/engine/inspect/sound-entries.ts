@@ -17,18 +17,18 @@ export interface EntryRange {
 export const ALL_ENTRIES: EntryRange = { lower: undefined, upper: undefined };
 
 /** Receives an inclusive range of encoded keys whose entries are lost, before any later entry is yielded. */
-type OnDamage = (lower: Uint8Array, upper: Uint8Array) => void;
+type OnCorruption = (lower: Uint8Array, upper: Uint8Array) => void;
 
 /** Entries in internal order: each is the cursor itself, borrowed until the next one is taken. */
 export function* soundEntries(
   table: TableReader,
   range: EntryRange,
   findings: Pick<FindingList, 'addError'>,
-  onDamage: OnDamage = () => undefined,
+  onCorruption: OnCorruption = () => undefined,
 ): Generator<TableCursor, void, void> {
   let from: Uint8Array | undefined = range.lower ?? new Uint8Array(0);
   while (from !== undefined) {
-    from = yield* entriesUpToDamage(table, from, range.upper, findings, onDamage);
+    from = yield* entriesUpToDamage(table, from, range.upper, findings, onCorruption);
   }
 }
 
@@ -38,7 +38,7 @@ function* entriesUpToDamage(
   from: Uint8Array,
   upper: Uint8Array | undefined,
   findings: Pick<FindingList, 'addError'>,
-  onDamage: OnDamage,
+  onCorruption: OnCorruption,
 ): Generator<TableCursor, Uint8Array | undefined, void> {
   let cursor: TableCursor | undefined;
   try {
@@ -52,7 +52,7 @@ function* entriesUpToDamage(
     if (!(error instanceof CorruptionError) || error.file !== table.path) throw error;
     const damaged = table.rangeAt(error.offset);
     findings.addError(error, reportedRangeOf(damaged.lower, damaged.upper));
-    onDamage(damaged.lower, damaged.upper);
+    onCorruption(damaged.lower, damaged.upper);
     // Reading can resume only if the corruption is confined to one block.
     const isOneBlock = compareArrays(damaged.upper, table.meta.upper) < 0;
     const next = keySuccessor(damaged.upper);

@@ -87,7 +87,7 @@ export function readOneFile(env: Env, given: string): { fs: ReadOnlyFs; path: st
 }
 
 /** @throws NokvError NOKV_NOT_FOUND; NOKV_INVALID for a directory */
-export function mustBeFile(fs: Fs, path: string): void {
+function mustBeFile(fs: Fs, path: string): void {
   const stat = fs.stat(path);
   if (stat?.isDirectory === false) return;
   if (stat !== undefined) {

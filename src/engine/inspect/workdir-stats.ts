@@ -53,19 +53,19 @@ export function workdirStats(inspection: Inspection): WorkdirStats {
       backlog: levels.filter((level) => (level.score ?? 0) >= 1).length,
       max_score: levels.reduce((max, level) => Math.max(max, level.score ?? 0), 0),
     },
-    value_log: valueLogFigures(inspection, options.valueLogGcRatio),
-    wal: walFigures(inspection),
+    value_log: valueLogStatsOf(inspection, options.valueLogGcRatio),
+    wal: walStatsOf(inspection),
     disk: { free_bytes: freeBytesOf(inspection), reserve_bytes: null },
     raft: NO_RAFT,
     write: NO_WRITE,
     region: { total: 0, new: 0, running: 0, removing: 0, tombstone: 0, other: 0 },
     hot: { write_keys: [], write_ring: noRing(), read_keys: [], read_ring: noRing() },
-    cache: cacheFigures(),
+    cache: cacheStatsOf(),
     lsm: { ...lsm, range_filter: unknown(lsm.range_filter) },
     memtable: { kind: null, count: null, active_bytes: null, bytes: null, arena_bytes: null },
     readers: { snapshots: null, oldest_snapshot_ms: null, scans: null },
     ...NO_TRANSACTIONS,
-    recovery: recoveryFigures(inspection),
+    recovery: recoveryStatsOf(inspection),
   };
 }
 
@@ -78,7 +78,7 @@ function countIndexed({ view, entries }: Inspection['wals'][number]): number {
   return entries.filter((at) => entryKind(view, at) !== KIND_RANGE_DELETE).length;
 }
 
-function valueLogFigures(inspection: Inspection, ratio: number): WorkdirStats['value_log'] {
+function valueLogStatsOf(inspection: Inspection, ratio: number): WorkdirStats['value_log'] {
   const segments = segmentReports(inspection, ratio);
   const sum = (pick: (segment: (typeof segments)[number]) => number): number =>
     segments.reduce((total, segment) => total + pick(segment), 0);
@@ -109,7 +109,7 @@ function valueLogFigures(inspection: Inspection, ratio: number): WorkdirStats['v
   };
 }
 
-function walFigures({ wals }: Inspection): WorkdirStats['wal'] {
+function walStatsOf({ wals }: Inspection): WorkdirStats['wal'] {
   const records = (type: number): number =>
     wals.reduce((sum, wal) => sum + (wal.counts.records[type] ?? 0), 0);
   const bytes = wals.reduce((sum, wal) => sum + wal.length, 0);
@@ -237,7 +237,7 @@ function noRing(): WorkdirStats['hot']['write_ring'] {
 }
 
 /** Returns the cache metrics with null values. */
-function cacheFigures(): WorkdirStats['cache'] {
+function cacheStatsOf(): WorkdirStats['cache'] {
   return {
     block_l0_hit_rate: null,
     block_l1_hit_rate: null,
@@ -260,7 +260,7 @@ function unknown<T extends object>(figures: T): { [Name in keyof T]: null } {
 }
 
 /** Returns what the next open will have to recover. */
-function recoveryFigures({ version, manifest, wals }: Inspection): WorkdirStats['recovery'] {
+function recoveryStatsOf({ version, manifest, wals }: Inspection): WorkdirStats['recovery'] {
   const sum = (pick: (wal: Inspection['wals'][number]) => number): number =>
     wals.reduce((total, wal) => total + pick(wal), 0);
   const last = manifest.edits.at(-1);

@@ -15,7 +15,7 @@ import type { SampleJob, SampleResult } from './sample-job.js';
 /** The average rate at which table files are read. */
 export const BACKFILL_BYTES_PER_SECOND = 16 * MIB;
 /** A job reads this many bytes, or one table if that is larger. */
-export const BACKFILL_JOB_BYTES = 64 * MIB;
+const BACKFILL_JOB_BYTES = 64 * MIB;
 /** The delay before a table that could not be read is tried again. */
 const RETRY_MS = 60_000;
 /** The index of a table is good enough if the table's rows are at most this many times as large as its blocks. */

@@ -5,6 +5,7 @@
 import { copyBulk } from '../../base/bytes/bytes.js';
 import type { Clock, Timer } from '../../base/env.js';
 import { MIB } from '../../base/limits.js';
+import { SerialQueue } from '../../base/serial-queue.js';
 
 /** The buffer is dropped after this time without a job. */
 const IDLE_MS = 5_000;
@@ -13,8 +14,7 @@ export class SharedInput {
   readonly #clock: Clock;
   #buffer: Uint8Array | undefined;
   #idleTimer: Timer | undefined;
-  /** Resolves when the last user has finished. */
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #loans = new SerialQueue();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -22,9 +22,7 @@ export class SharedInput {
 
   /** Calls `use` with a shared copy of `bytes` when all earlier calls have finished. The copy is valid until its promise settles. */
   lend<T>(bytes: Uint8Array, use: (copy: Uint8Array) => Promise<T>): Promise<T> {
-    const using = this.#last.then(() => this.#lend(bytes, use));
-    this.#last = using.catch(() => undefined);
-    return using;
+    return this.#loans.run(() => this.#lend(bytes, use));
   }
 
   async #lend<T>(bytes: Uint8Array, use: (copy: Uint8Array) => Promise<T>): Promise<T> {

@@ -257,7 +257,7 @@ function namesIn(directory: string): string[] {
 function removeStray(path: string, name: string, workdir: string, site: LockSite): void {
   const found = statSync(path, { throwIfNoEntry: false });
   if (found === undefined || Date.now() - found.mtimeMs < STRAY_AGE_MS) return;
-  const { state, retryMs } = site.witness.ask(dirname(path), name);
+  const { state, retryMs } = site.witness.probe(dirname(path), name);
   const holder = 'a process whose LOCK file was deleted';
   if (state === 'alive') throw new LockedError({ workdir, holder });
   if (state === 'unsure') throw new LockedError({ workdir, holder, retryMs });

@@ -6,7 +6,7 @@
  * the local clock.
  */
 import { dirname } from 'node:path';
-import { askSocket, type SocketAnswer } from './workdir-socket.js';
+import { probeSocket, type SocketAnswer } from './workdir-socket.js';
 
 /** The number of missed heartbeats after which a holder counts as dead. A holder stops writing long before that (lock-lease.ts). */
 export const DEAD_BEATS = 10;
@@ -25,7 +25,7 @@ const ANSWER_MS = 1000;
 
 const STATES = { listening: 'alive', refused: 'dead', unknown: 'unknown' } as const;
 
-interface Told {
+interface Probe {
   answer: SocketAnswer | undefined;
   atMs: number;
 }
@@ -38,7 +38,7 @@ interface SeenFile {
 export class HolderWitness {
   readonly #nowMs: () => number;
   /** The results of socket probes, by directory and name. */
-  readonly #answers = new Map<string, Told>();
+  readonly #answers = new Map<string, Probe>();
   /** LOCK files that are watched, by path. */
   readonly #files = new Map<string, SeenFile>();
 
@@ -48,19 +48,19 @@ export class HolderWitness {
   }
 
   /** Probes whether the socket has a listener. */
-  ask(directory: string, name: string): Observation {
+  probe(directory: string, name: string): Observation {
     const key = `${directory}\0${name}`;
     const now = this.#nowMs();
-    const told = this.#answers.get(key);
-    if (told?.answer !== undefined && now - told.atMs < ANSWER_MS) {
+    const known = this.#answers.get(key);
+    if (known?.answer !== undefined && now - known.atMs < ANSWER_MS) {
       // This result ends the lock attempt. Do not cache it, because the holder may be dead by the next attempt.
-      if (told.answer === 'listening') this.#answers.delete(key);
-      return { state: STATES[told.answer], retryMs: 0 };
+      if (known.answer === 'listening') this.#answers.delete(key);
+      return { state: STATES[known.answer], retryMs: 0 };
     }
-    if (told === undefined || told.answer !== undefined) {
-      const next: Told = { answer: undefined, atMs: now };
+    if (known === undefined || known.answer !== undefined) {
+      const next: Probe = { answer: undefined, atMs: now };
       this.#answers.set(key, next);
-      askSocket(directory, name, (answer) => {
+      probeSocket(directory, name, (answer) => {
         next.answer = answer;
         next.atMs = this.#nowMs();
       });

@@ -82,27 +82,27 @@ export function removeIfThere(path: string): void {
 export type SocketAnswer = 'listening' | 'refused' | 'unknown';
 
 /** Probes a socket, and calls `tell` once with the result in a later turn of the event loop. */
-export function askSocket(
+export function probeSocket(
   directory: string,
   name: string,
-  tell: (answer: SocketAnswer) => void,
+  onAnswer: (answer: SocketAnswer) => void,
 ): void {
   let socket: Socket;
   try {
     socket = atShortPath(directory, name, (path) => connect(path));
   } catch {
-    tell('unknown');
+    onAnswer('unknown');
     return;
   }
   socket.on('connect', () => {
     socket.destroy();
-    tell('listening');
+    onAnswer('listening');
   });
   socket.on('error', (error) => {
     const errno = errnoOf(error);
     // EAGAIN means that the accept backlog is full, because the holder is busy or stopped.
-    if (errno === 'EAGAIN') tell('listening');
-    else tell(errno === 'ECONNREFUSED' ? 'refused' : 'unknown');
+    if (errno === 'EAGAIN') onAnswer('listening');
+    else onAnswer(errno === 'ECONNREFUSED' ? 'refused' : 'unknown');
   });
 }
 

@@ -41,7 +41,7 @@ export interface LockObjects {
 /** The last beat of each dead claim. It is undefined if the claim never had one. */
 type DeadClaims = Map<string, string | undefined>;
 
-interface Moment {
+interface ClockReading {
   readonly monotonicMs: number;
   readonly wallMs: number;
 }
@@ -54,7 +54,7 @@ export class LeaseLock implements TargetLock {
   readonly #name: string;
   readonly #released = new AbortController();
   /** When the last successful renewal began. */
-  #renewed: Moment;
+  #renewed: ClockReading;
   #beats = 0;
   #renewal: Promise<void> | undefined;
   #timer: Timer | undefined;
@@ -153,7 +153,7 @@ export class LeaseLock implements TargetLock {
     }
   }
 
-  #now(): Moment {
+  #now(): ClockReading {
     return { monotonicMs: this.#env.clock.monotonicMs(), wallMs: this.#env.clock.nowMs() };
   }
 

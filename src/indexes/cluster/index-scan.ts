@@ -7,6 +7,7 @@
 import { checkNumeric } from '../../base/arguments.js';
 import { ChangedError, ConflictError } from '../../base/errors.js';
 import { Fifo } from '../../base/fifo.js';
+import { SerialQueue } from '../../base/serial-queue.js';
 import type { Awaitable } from '../awaitable.js';
 import type { ByteRow, EntryScan, IndexRow } from '../host.js';
 
@@ -34,8 +35,7 @@ export class ClusterIndexScan implements AsyncIterable<IndexRow> {
   /** The number of rows that may still be decoded. */
   #left: number;
   #batchRows: number;
-  /** Resolves when the earlier calls have ended. */
-  #tail: Promise<unknown> = Promise.resolve();
+  readonly #takes = new SerialQueue();
 
   /** The first read calls `open`. */
   constructor(open: () => Awaitable<ClusterSource>, limit: number, isInTransaction: boolean) {
@@ -50,9 +50,7 @@ export class ClusterIndexScan implements AsyncIterable<IndexRow> {
   }
 
   take(count: number): Promise<IndexRow[]> {
-    const taking = this.#tail.then(() => this.#take(count));
-    this.#tail = taking.catch(() => undefined);
-    return taking;
+    return this.#takes.run(() => this.#take(count));
   }
 
   async #take(count: number): Promise<IndexRow[]> {

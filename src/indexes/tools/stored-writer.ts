@@ -11,7 +11,7 @@ import { type CollectionKeys, idOf } from '../collection-keys.js';
 import { encodeDefinition, withStaleIndexes } from '../format/definition.js';
 import type { ByteTransaction } from '../host.js';
 import { IndexedRowWriter } from '../write/row-writer.js';
-import { mayBeTooLarge } from '../cluster/write-queue.js';
+import { mayBeTooLarge } from '../cluster/collection-write-queue.js';
 import { fixedExpiry, plainWrite, type Write } from '../write/writes.js';
 
 /** The limits of one transaction. A single row or group may exceed them. */

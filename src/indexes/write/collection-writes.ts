@@ -3,7 +3,7 @@ import type { Durability, WriteOptions } from '../../requests/types.js';
 import { type CollectionKeys, idOf } from '../collection-keys.js';
 import type { ByteRange, IndexHost } from '../host.js';
 import type { PendingWrites } from '../open-collections.js';
-import { CollectionWriteQueue } from '../cluster/write-queue.js';
+import { CollectionWriteQueue } from '../cluster/collection-write-queue.js';
 import type { MixedBatch, Write } from './writes.js';
 
 export interface CollectionWrites extends PendingWrites {

@@ -18,7 +18,7 @@ interface Turn {
   hasYielded: boolean;
 }
 
-export class Turns {
+export class GrantedTurns {
   readonly places: Places;
   readonly #env: Env;
   readonly #requests: Requests;

@@ -16,7 +16,7 @@ import { KIND_PROGRESS, VERSION_PROGRESS, violation, WATCHES_MAX } from '../prot
 import { Feed } from './feed.js';
 import type { IngestServer } from './ingest-server.js';
 import type { LogServer } from './log-server.js';
-import type { Asked, Peer } from './peer.js';
+import type { OpenRequest, ConnectedMember } from './connected-member.js';
 import type { Writes } from './writes.js';
 
 /** The limit on the open calls of a member: a pull and an end for each watch, and the window of ordered requests. */
@@ -39,7 +39,7 @@ export interface SharedServers {
 export class CallServer {
   readonly #db: Db;
   readonly #writes: Writes;
-  readonly #peer: Peer;
+  readonly #member: ConnectedMember;
   readonly #shared: SharedServers;
   readonly #feeds = new Map<number, Feed>();
   #calls = 0;
@@ -66,20 +66,20 @@ export class CallServer {
       this.#feeds.get(id)?.end();
       this.#feeds.delete(id);
     },
-    ingest: (request) => this.#shared.ingests.ingest(this.#peer.member, request),
+    ingest: (request) => this.#shared.ingests.ingest(this.#member.memberId, request),
     stats: () => this.#db.stats(),
-    claimLog: (follower) => this.#shared.log.claim(this.#peer, follower),
-    keepLog: (follower) => this.#shared.log.keep(this.#peer, follower),
-    startLog: (request) => this.#shared.log.start(this.#peer, request),
-    readLog: (request) => this.#shared.log.read(this.#peer, request),
-    releaseLog: (follower) => this.#shared.log.release(this.#peer, follower),
+    claimLog: (follower) => this.#shared.log.claim(this.#member, follower),
+    keepLog: (follower) => this.#shared.log.keep(this.#member, follower),
+    startLog: (request) => this.#shared.log.start(this.#member, request),
+    readLog: (request) => this.#shared.log.read(this.#member, request),
+    releaseLog: (follower) => this.#shared.log.release(this.#member, follower),
   };
 
-  constructor(db: Db, writes: Writes, peer: Peer, shared: SharedServers) {
+  constructor(db: Db, writes: Writes, member: ConnectedMember, shared: SharedServers) {
     this.#shared = shared;
     this.#db = db;
     this.#writes = writes;
-    this.#peer = peer;
+    this.#member = member;
   }
 
   /** @throws NokvError NOKV_REFUSED if the call is malformed */
@@ -91,12 +91,12 @@ export class CallServer {
     const type = CALLS[name as CallName] as CallType<unknown, unknown>;
     const argument = type.argument.read(reader);
     if (!reader.ok) throw violation('a malformed call');
-    const asked = this.#peer.open(id, reader.at - start, 0);
+    const openRequest = this.#member.open(id, reader.at - start, 0);
     const run = (): boolean => {
-      void this.#execute(asked, name as CallName, argument);
+      void this.#execute(openRequest, name as CallName, argument);
       return true;
     };
-    if (type.isOrdered) this.#writes.scheduler.add(this.#peer, { run }, false);
+    if (type.isOrdered) this.#writes.scheduler.add(this.#member, { run }, false);
     else run();
   }
 
@@ -105,13 +105,13 @@ export class CallServer {
    * is written at once, so it precedes the responses to their open pulls.
    */
   poke(): void {
-    const { channel } = this.#peer;
+    const { channel } = this.#member;
     if (channel.isCongested) return;
     const watches: number[] = [];
     let token: string | undefined;
     this.#feeds.forEach((feed, id) => {
       feed.resume();
-      if (this.#peer.version < VERSION_PROGRESS || !feed.isIdle) feed.sendToken();
+      if (this.#member.version < VERSION_PROGRESS || !feed.isIdle) feed.sendToken();
       else if ((token ??= feed.token) !== undefined && feed.advance(token)) watches.push(id);
     });
     if (token !== undefined && watches.length > 0)
@@ -121,10 +121,10 @@ export class CallServer {
   close(): void {
     for (const feed of this.#feeds.values()) feed.end();
     this.#feeds.clear();
-    this.#shared.log.release(this.#peer);
+    this.#shared.log.release(this.#member);
   }
 
-  async #execute(asked: Asked, name: CallName, argument: unknown): Promise<void> {
+  async #execute(openRequest: OpenRequest, name: CallName, argument: unknown): Promise<void> {
     const type = CALLS[name] as CallType<unknown, unknown>;
     try {
       const result = await (this.#handlers[name] as (argument: unknown) => unknown)(argument);
@@ -132,9 +132,9 @@ export class CallServer {
       if (type.isOrdered) this.#writes.publisher.refresh();
       const writer = new ByteWriter();
       type.result.write(writer, result);
-      this.#peer.succeed(asked, 0, writer.bytes.subarray(0, writer.length));
+      this.#member.succeed(openRequest, 0, writer.bytes.subarray(0, writer.length));
     } catch (error) {
-      this.#peer.fail(asked, error);
+      this.#member.fail(openRequest, error);
     }
     this.#calls--;
   }
@@ -143,7 +143,7 @@ export class CallServer {
     let feed = this.#feeds.get(pull.watch);
     if (feed === undefined) {
       if (this.#feeds.size >= WATCHES_MAX) throw violation('too many watches');
-      this.#feeds.set(pull.watch, (feed = new Feed(this.#db.parts, this.#peer, pull)));
+      this.#feeds.set(pull.watch, (feed = new Feed(this.#db.parts, this.#member, pull)));
     }
     return feed.pull();
   }

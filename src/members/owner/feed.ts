@@ -10,7 +10,7 @@ import { hubOf } from '../../engine/watch/hub.js';
 import { Watcher } from '../../engine/watch/watcher.js';
 import type { Pull, Pulled } from '../calls.js';
 import { violation } from '../protocol.js';
-import type { Peer } from './peer.js';
+import type { ConnectedMember } from './connected-member.js';
 
 /** A batch ends once it has this size. */
 const BATCH_BYTES = 128 * KIB;
@@ -23,7 +23,7 @@ interface OpenPull {
 
 export class Feed {
   readonly #parts: DbParts;
-  readonly #peer: Peer;
+  readonly #member: ConnectedMember;
   readonly #watcher: Watcher;
   #changes: Change[] = [];
   #bytes = 0;
@@ -36,9 +36,9 @@ export class Feed {
   #wake: () => void = () => undefined;
 
   /** @throws ClosedError, IoError */
-  constructor(parts: DbParts, peer: Peer, { range, after, skipped, isTransient }: Pull) {
+  constructor(parts: DbParts, member: ConnectedMember, { range, after, skipped, isTransient }: Pull) {
     this.#parts = parts;
-    this.#peer = peer;
+    this.#member = member;
     this.#token = after;
     this.#watcher = new Watcher(parts, hubOf(parts), range, {
       after,
@@ -112,7 +112,7 @@ export class Feed {
 
   #mustWait(): boolean {
     const isFull =
-      this.#pull === undefined || this.#bytes >= BATCH_BYTES || this.#peer.channel.isCongested;
+      this.#pull === undefined || this.#bytes >= BATCH_BYTES || this.#member.channel.isCongested;
     return isFull && this.#watcher.isOpen;
   }
 

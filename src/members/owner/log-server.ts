@@ -10,14 +10,14 @@ import { MIB } from '../../base/limits.js';
 import type { DbParts } from '../../engine/parts.js';
 import type { LogRead, LogReply, LogStart } from '../log-calls.js';
 import { VERSION_LOGGED_USERS, violation } from '../protocol.js';
-import type { Peer } from './peer.js';
+import type { ConnectedMember } from './connected-member.js';
 
 /** A batch ends at this size, so that the other members' writes do not wait long. */
 const BATCH_BYTES_MAX = 16 * MIB;
 const RUN = /^[0-9a-f]{16}$/;
 
 interface Claim {
-  readonly peer: Peer;
+  readonly member: ConnectedMember;
   readonly follower: number;
   readonly source: DatabaseSource;
   /** Each function answers a `keepLog`. */
@@ -36,19 +36,19 @@ export class LogServer {
   }
 
   /** Returns the latest time of a write. @throws NokvError NOKV_INVALID if the database has another follower, as all calls do */
-  claim(peer: Peer, follower: number): number {
-    return this.#claimOf(peer, follower).source.latestMs;
+  claim(member: ConnectedMember, follower: number): number {
+    return this.#claimOf(member, follower).source.latestMs;
   }
 
   /** Resolves when the follower has ended. The open call reaches a new owner at once, which then records times and retains the WAL. */
-  keep(peer: Peer, follower: number): Promise<void> {
-    const { onEnd } = this.#claimOf(peer, follower);
+  keep(member: ConnectedMember, follower: number): Promise<void> {
+    const { onEnd } = this.#claimOf(member, follower);
     return new Promise((resolve) => onEnd.push(resolve));
   }
 
   /** Begins at the present, or resumes after a point. The reply has no transactions. */
-  async start(peer: Peer, request: LogStart): Promise<LogReply> {
-    const claim = this.#claimOf(peer, request.follower);
+  async start(member: ConnectedMember, request: LogStart): Promise<LogReply> {
+    const claim = this.#claimOf(member, request.follower);
     const { source } = claim;
     if (!RUN.test(request.run)) throw violation('a malformed run');
     source.run = request.run;
@@ -61,42 +61,42 @@ export class LogServer {
   }
 
   /** Returns the next batch. After a takeover, it first resumes after the last batch that the member has received. */
-  async read(peer: Peer, request: LogRead): Promise<LogReply> {
-    const claim = this.#claimOf(peer, request.follower);
+  async read(member: ConnectedMember, request: LogRead): Promise<LogReply> {
+    const claim = this.#claimOf(member, request.follower);
     const { source } = claim;
     if (claim.isReading) throw violation('two reads of the change log');
     claim.isReading = true;
     try {
       if (!claim.isPositioned) {
         if (request.point === undefined) throw interrupted();
-        await this.start(peer, request);
+        await this.start(member, request);
       }
       if (request.stored !== undefined) source.stored(request.stored);
       const batch = await source.next();
-      return replyOf(source, peer.version < VERSION_LOGGED_USERS ? forOlderMember(batch) : batch);
+      return replyOf(source, member.version < VERSION_LOGGED_USERS ? forOlderMember(batch) : batch);
     } finally {
       claim.isReading = false;
     }
   }
 
   /** Ends the member's follower, if it has that number or none is given. */
-  release(peer: Peer, follower?: number): void {
+  release(member: ConnectedMember, follower?: number): void {
     const claim = this.#claim;
-    if (claim?.peer !== peer || (follower ?? claim.follower) !== claim.follower) return;
+    if (claim?.member !== member || (follower ?? claim.follower) !== claim.follower) return;
     this.#claim = undefined;
     claim.source.end();
     for (const resolve of claim.onEnd) resolve();
   }
 
-  #claimOf(peer: Peer, follower: number): Claim {
-    if (peer.isClosed) throw new ClosedError('follow');
+  #claimOf(member: ConnectedMember, follower: number): Claim {
+    if (member.isClosed) throw new ClosedError('follow');
     if (this.#claim === undefined) {
       // The member takes the full backups.
       const source = new DatabaseSource(this.#parts, () => Promise.resolve());
       source.batchBytesMax = BATCH_BYTES_MAX;
-      this.#claim = { peer, follower, source, onEnd: [], isPositioned: false, isReading: false };
+      this.#claim = { member, follower, source, onEnd: [], isPositioned: false, isReading: false };
     }
-    if (this.#claim.peer !== peer || this.#claim.follower !== follower) throw alreadyFollowed();
+    if (this.#claim.member !== member || this.#claim.follower !== follower) throw alreadyFollowed();
     return this.#claim;
   }
 }

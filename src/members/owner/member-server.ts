@@ -34,10 +34,10 @@ import { receiptPrefixOf } from '../receipts.js';
 import { CallServer, type SharedServers } from './call-server.js';
 import { IngestServer } from './ingest-server.js';
 import { LogServer } from './log-server.js';
-import { Peer } from './peer.js';
+import { ConnectedMember } from './connected-member.js';
 import type { Publisher } from './publisher.js';
 import { Writes } from './writes.js';
-import { keyError } from '../../base/key-errors.js';
+import { keyError } from '../../base/encryption-keys/key-errors.js';
 
 const HELLO_BYTES_MAX = 4 * KIB;
 /** The interval at which changes of the files, and the progress of idle watches, reach the members. */
@@ -46,7 +46,7 @@ const SWEEP_TICKS = 240;
 const MEMBER_ID = /^[0-9a-f]{16}$/;
 
 interface Joined {
-  readonly peer: Peer;
+  readonly member: ConnectedMember;
   readonly calls: CallServer;
   isWelcomed: boolean;
 }
@@ -101,7 +101,7 @@ export class MemberServer {
         else this.#onRequest(joined, kind, reader);
       },
       onDrain: (): void => {
-        joined?.peer.regulate();
+        joined?.member.regulate();
         joined?.calls.poke();
       },
       onClose: (reason: unknown): void => {
@@ -122,7 +122,7 @@ export class MemberServer {
   close(): void {
     this.#timer.cancel();
     for (const channel of this.#channels) channel.close();
-    for (const joined of this.#members.values()) this.#writes.scheduler.remove(joined.peer);
+    for (const joined of this.#members.values()) this.#writes.scheduler.remove(joined.member);
     for (const joined of this.#members.values()) this.#forget(joined);
   }
 
@@ -149,10 +149,10 @@ export class MemberServer {
     }
     const earlier = this.#members.get(hello.member);
     if (earlier !== undefined) this.#forget(earlier);
-    const peer = new Peer(channel, connection, hello.member, hello.sinceMs, version);
+    const member = new ConnectedMember(channel, connection, hello.member, hello.sinceMs, version);
     const joined = {
-      peer,
-      calls: new CallServer(this.#db, this.#writes, peer, this.#shared),
+      member,
+      calls: new CallServer(this.#db, this.#writes, member, this.#shared),
       isWelcomed: false,
     };
     this.#members.set(hello.member, joined);
@@ -167,7 +167,7 @@ export class MemberServer {
     const { member, sinceMs, settings } = hello;
     const { parts, options } = this.#db;
     const { queue, publisher } = this.#writes;
-    const { channel } = joined.peer;
+    const { channel } = joined.member;
     // The writes of the member's earlier connection must be visible, or their receipts would be missed.
     await queue.untilVisible().catch(() => undefined);
     parts.tree.checkManifest();
@@ -234,46 +234,46 @@ export class MemberServer {
     channel.end();
   }
 
-  #onRequest({ peer, calls, isWelcomed }: Joined, kind: number, reader: ByteReader): void {
+  #onRequest({ member, calls, isWelcomed }: Joined, kind: number, reader: ByteReader): void {
     const writes = this.#writes;
     if (!isWelcomed) throw violation('a request before the welcome');
-    if (kind === KIND_WRITE) writes.onWrite(peer, reader);
-    else if (kind === KIND_RESERVE) writes.onReserve(peer, reader);
-    else if (kind === KIND_RELEASE) writes.turns.end(writes.turns.find(peer, reader.read()));
+    if (kind === KIND_WRITE) writes.onWrite(member, reader);
+    else if (kind === KIND_RESERVE) writes.onReserve(member, reader);
+    else if (kind === KIND_RELEASE) writes.turns.end(writes.turns.find(member, reader.read()));
     else if (kind === KIND_CALL) calls.onCall(reader);
     else throw violation('an unknown message');
   }
 
   #onLeft(joined: Joined): void {
-    if (this.#members.get(joined.peer.member) !== joined) return;
+    if (this.#members.get(joined.member.memberId) !== joined) return;
     this.#forget(joined);
     this.#sendRanks();
     void this.#site.sweep();
-    this.#sweepStaged(joined.peer.member);
+    this.#sweepStaged(joined.member.memberId);
   }
 
   #sweepStaged(left?: string): void {
     this.#shared.ingests.sweep((member) => this.#members.has(member), left);
   }
 
-  #forget({ peer, calls }: Joined): void {
-    if (!peer.isClosed) peer.channel.close();
-    this.#channels.delete(peer.channel);
-    this.#members.delete(peer.member);
-    this.#writes.scheduler.remove(peer);
-    this.#writes.turns.endAllOf(peer);
+  #forget({ member, calls }: Joined): void {
+    if (!member.isClosed) member.channel.close();
+    this.#channels.delete(member.channel);
+    this.#members.delete(member.memberId);
+    this.#writes.scheduler.remove(member);
+    this.#writes.turns.endAllOf(member);
     calls.close();
   }
 
   /** The member that has run longest is likely to stay, so it takes over first. The host comes last, as it usually ends with the owner. */
   #sendRanks(): void {
-    const peers = [...this.#members.values()]
+    const members = [...this.#members.values()]
       .filter(({ isWelcomed }) => isWelcomed)
-      .map(({ peer }) => peer);
-    const orderOf = ({ member, sinceMs }: Peer): number =>
-      member === this.#host ? Number.MAX_SAFE_INTEGER : sinceMs;
-    peers.sort((a, b) => orderOf(a) - orderOf(b));
-    for (const [rank, { channel }] of peers.entries())
+      .map(({ member }) => member);
+    const orderOf = ({ memberId, sinceMs }: ConnectedMember): number =>
+      memberId === this.#host ? Number.MAX_SAFE_INTEGER : sinceMs;
+    members.sort((a, b) => orderOf(a) - orderOf(b));
+    for (const [rank, { channel }] of members.entries())
       if (!channel.isCongested) channel.begin(KIND_RANK).varint(rank);
   }
 
@@ -297,9 +297,9 @@ export class MemberServer {
     void core.history.expire(false);
     const isBeat = ++this.#ticks % (HEARTBEAT_MS / TICK_MS) === 0;
     if (this.#ticks % SWEEP_TICKS === 0) this.#sweepStaged();
-    for (const { peer, calls, isWelcomed } of this.#members.values()) {
+    for (const { member, calls, isWelcomed } of this.#members.values()) {
       calls.poke();
-      if (isBeat && isWelcomed && !peer.channel.isCongested) peer.channel.begin(KIND_HEARTBEAT);
+      if (isBeat && isWelcomed && !member.channel.isCongested) member.channel.begin(KIND_HEARTBEAT);
     }
   };
 }

@@ -5,12 +5,12 @@
  * has ended. At most one request therefore waits inside the queue, and no other write can come between its checks and its entries.
  */
 import type { WriteQueue } from '../../engine/write/write-queue.js';
-import type { Peer, Step } from './peer.js';
+import type { ConnectedMember, Step } from './connected-member.js';
 
 export class Scheduler {
   readonly #queue: WriteQueue;
   /** The members with waiting steps. Those that have waited longest come first. */
-  readonly #waiting = new Set<Peer>();
+  readonly #waiting = new Set<ConnectedMember>();
   #isRunning = false;
   #mustRunAgain = false;
   #isStalled = false;
@@ -19,18 +19,18 @@ export class Scheduler {
     this.#queue = queue;
   }
 
-  add(peer: Peer, step: Step, isUrgent: boolean): void {
+  add(member: ConnectedMember, step: Step, isUrgent: boolean): void {
     if (this.#waiting.size === 0 && this.#mayRun() && step.run()) return;
-    const isBlocked = peer.ordered.first !== undefined && !isUrgent;
-    if (isUrgent) peer.urgent.push(step);
-    else peer.ordered.push(step);
-    this.#waiting.add(peer);
+    const isBlocked = member.ordered.first !== undefined && !isUrgent;
+    if (isUrgent) member.urgent.push(step);
+    else member.ordered.push(step);
+    this.#waiting.add(member);
     if (!isBlocked) this.run();
   }
 
   /** Drops the steps of a member that has left. */
-  remove(peer: Peer): void {
-    this.#waiting.delete(peer);
+  remove(member: ConnectedMember): void {
+    this.#waiting.delete(member);
   }
 
   /** Runs all steps that need not wait. Call it whenever a reservation has ended. */
@@ -41,30 +41,30 @@ export class Scheduler {
     try {
       while (this.#mustRunAgain) {
         this.#mustRunAgain = false;
-        for (const peer of this.#waiting) if (peer.urgent.length > 0) this.#runUrgent(peer);
-        for (const peer of this.#waiting) if (!this.#runOrdered(peer)) break;
+        for (const member of this.#waiting) if (member.urgent.length > 0) this.#runUrgent(member);
+        for (const member of this.#waiting) if (!this.#runOrdered(member)) break;
       }
     } finally {
       this.#isRunning = false;
     }
   }
 
-  #runUrgent(peer: Peer): void {
-    peer.urgent = peer.urgent.filter((step) => !this.#mayRun() || !step.run());
+  #runUrgent(member: ConnectedMember): void {
+    member.urgent = member.urgent.filter((step) => !this.#mayRun() || !step.run());
   }
 
   /** Returns false if the write queue has stalled. */
-  #runOrdered(peer: Peer): boolean {
-    for (let step = peer.ordered.first; step !== undefined; step = peer.ordered.first) {
+  #runOrdered(member: ConnectedMember): boolean {
+    for (let step = member.ordered.first; step !== undefined; step = member.ordered.first) {
       if (!this.#mayRun()) {
         // The other members go first after the stall.
-        if (this.#waiting.delete(peer)) this.#waiting.add(peer);
+        if (this.#waiting.delete(member)) this.#waiting.add(member);
         return false;
       }
       if (!step.run()) return true;
-      peer.ordered.shift();
+      member.ordered.shift();
     }
-    if (peer.urgent.length === 0) this.#waiting.delete(peer);
+    if (member.urgent.length === 0) this.#waiting.delete(member);
     return true;
   }
 

@@ -2,6 +2,7 @@
 import { type Catalog, EMPTY_CATALOG } from '../../auth/catalog.js';
 import { CATALOG_KEY, decodeCatalog, encodeCatalog } from '../../auth/catalog-codec.js';
 import { NokvError } from '../../base/errors.js';
+import { SerialQueue } from '../../base/serial-queue.js';
 import type { Db } from '../../engine/db.js';
 import { SYSTEM_FAMILY } from '../../requests/families.js';
 import { FORMAT_REDIS_7_4 } from '../../engine/write/format-gate.js';
@@ -13,8 +14,7 @@ export class WorkdirUsers implements UserStore {
   catalog: Catalog;
   onChange: (() => void) | undefined;
   readonly #db: Db;
-  /** The last change. It never rejects. */
-  #changing: Promise<unknown> = Promise.resolve();
+  readonly #changes = new SerialQueue();
 
   /** @throws as `Db.get` and `decodeCatalog`. A gateway must not start without its users, because the default user would be open. */
   constructor(db: Db) {
@@ -25,9 +25,7 @@ export class WorkdirUsers implements UserStore {
 
   /** Changes run one at a time, because an edit waits for password hashes. */
   change(edit: UserEdit): Promise<void> {
-    const changed = this.#changing.then(() => this.#apply(edit));
-    this.#changing = changed.catch(() => undefined);
-    return changed;
+    return this.#changes.run(() => this.#apply(edit));
   }
 
   /** Stores the users again without changing them, unless the workdir has never had any. */

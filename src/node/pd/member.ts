@@ -159,7 +159,7 @@ function storeOptionsOf(
 function storeCaller(options: AdminOptions): StoreCaller {
   const admin = new ClusterAdmin([], options);
   return {
-    ask: async (address, call, regionId) =>
+    send: async (address, call, regionId) =>
       (await admin.call('status', address, call, { regionId, timeoutMs: STORE_TIMEOUT_MS })).status,
     createPeer: (address, regionId, clusterId) =>
       admin.createPeer(address, regionId, clusterId, STORE_TIMEOUT_MS),

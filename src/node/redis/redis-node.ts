@@ -22,9 +22,9 @@ import { readPemFile } from '../../env/input-file.js';
 import { clientsRoom } from '../../env/net/descriptor-budget.js';
 import { createNodeEnv } from '../../env/node-env.js';
 import {
-  memoryFigures,
+  memoryMetrics,
   platformFacts,
-  processorFigures,
+  processorMetrics,
   usedMemoryShare,
 } from '../../env/process-facts.js';
 import type { ServerFacts } from '../../redis/session/client.js';
@@ -374,7 +374,7 @@ export class RedisNode {
       },
       workdir: this.#options.workdir ?? '',
       ...platformFacts(),
-      process: () => ({ ...memoryFigures(), ...processorFigures() }),
+      process: () => ({ ...memoryMetrics(), ...processorMetrics() }),
       store: () => this.#store.figures(),
     };
   }

@@ -81,7 +81,7 @@ export async function openDatabaseStore(
     return {
       backend,
       users,
-      figures: () => databaseFigures(db),
+      figures: () => databaseMetrics(db),
       stats: () => db.stats(),
       keyCount: () => totalKeysOf(backend),
       close: async () => {
@@ -157,7 +157,7 @@ export async function openClusterStore(env: Env, place: ClusterPlace): Promise<R
   };
 }
 
-function databaseFigures(db: Db): ReadonlyMap<string, string | number> {
+function databaseMetrics(db: Db): ReadonlyMap<string, string | number> {
   const { entries, wal, value_log: valueLog, flush, compaction, write, memtable } = db.stats();
   return new Map<string, string | number>([
     ['stored_entries', entries],

@@ -10,7 +10,7 @@ import { ClosedError, NokvError } from '../../base/errors.js';
 import { type ConnectOptions, reachCluster } from '../../client/reach-cluster.js';
 import type { Nodes } from '../../client/routing/nodes.js';
 import { createNodeEnv } from '../../env/node-env.js';
-import { memoryFigures, usedMemoryShare } from '../../env/process-facts.js';
+import { memoryMetrics, usedMemoryShare } from '../../env/process-facts.js';
 import { memorySize } from '../../env/node-host.js';
 import { SCRIPT_TOOLS } from '../../env/script-tools.js';
 import { ModuleThread } from '../../env/workers/module-thread.js';
@@ -127,7 +127,7 @@ export function serve(): void {
   let slot: Slot;
   const { totalBytes } = memorySize();
   const measure = (): number => {
-    const { heapUsed, external } = memoryFigures();
+    const { heapUsed, external } = memoryMetrics();
     reportMemory(slot, heapUsed + external, totalBytes);
     return usedMemoryShare();
   };

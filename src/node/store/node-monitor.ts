@@ -9,7 +9,7 @@ import type { NodeTls, TlsFiles } from '../../config/tls-files.js';
 import { type TlsStats, tlsStats } from '../../config/tls-stats.js';
 import { CURRENT_NAME } from '../../engine/files/file-names.js';
 import { isReadableByAll } from '../../env/private-files.js';
-import { processFigures, runtimeText } from '../../env/process-facts.js';
+import { processMetrics, runtimeText } from '../../env/process-facts.js';
 import { plainSetAsideDirectories } from '../../raftstore/lifecycle/set-aside.js';
 import type { Peer } from '../../raftstore/peer.js';
 import { membersOf } from '../../raftstore/status/store-status.js';
@@ -63,7 +63,7 @@ export class NodeMonitor {
   readonly view = (name: string): string | undefined => {
     if (this.#started === undefined) return undefined;
     if (name === NODE_STATS_VIEW)
-      return JSON.stringify(redactedCopy({ ...this.stats(), process: processFigures() }));
+      return JSON.stringify(redactedCopy({ ...this.stats(), process: processMetrics() }));
     if (name !== NODE_VIEW) return undefined;
     const { node, extras, ms } = this.#started;
     const [due] = (this.#tlsStats()?.certificates ?? []).toSorted(

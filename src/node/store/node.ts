@@ -8,12 +8,12 @@ import type {
   SharedSecret,
   TlsMaterial,
 } from '../../base/env.js';
-import { isKeyError } from '../../base/key-errors.js';
+import { isKeyError } from '../../base/encryption-keys/key-errors.js';
 import { runAll } from '../../base/run-all.js';
 import type { OpenOptions } from '../../engine/options.js';
 import { SCRIPT_TOOLS } from '../../env/script-tools.js';
 import { PdLink } from '../../pd/link/pd-link.js';
-import type { RaftLogOptions } from '../../raft/log/raft-log.js';
+import type { RaftLogOptions } from '../../raft/log/raft-log-store.js';
 import type { Evaluators } from '../../raftstore/execute/evaluator.js';
 import type { InitialRegion } from '../../raftstore/region/initial-regions.js';
 import type { LogLimits } from '../../raftstore/lifecycle/log-budget.js';

@@ -15,8 +15,8 @@ import { silentTransport } from '../../rpc/net/silent-transport.js';
 import { isPdStore } from '../../rpc/pd-region.js';
 import { DEFAULT_TIMES } from './node.js';
 import { hasKeyFile } from '../../engine/files/key-file-names.js';
-import { unlockDamagedWorkdir } from '../../engine/unlock-workdir.js';
-import { isKeyError, keyError } from '../../base/key-errors.js';
+import { unlockCorruptWorkdir } from '../../engine/unlock-workdir.js';
+import { isKeyError, keyError } from '../../base/encryption-keys/key-errors.js';
 
 export interface Rejoined {
   readonly storeId: number;
@@ -71,7 +71,7 @@ export async function rejoinStore(
 function mustNotLoseKey(env: Env, workdir: string): void {
   if (env.keys?.encryptionKey?.length === 0) return;
   try {
-    unlockDamagedWorkdir(env, workdir);
+    unlockCorruptWorkdir(env, workdir);
   } catch (error) {
     if (isKeyError(error) && error.details['reason'] === 'not-encrypted') return;
     if (error instanceof CorruptionError && env.keys?.encryptionKey !== undefined) return;

@@ -110,7 +110,7 @@ export class ReplicaComparer {
       !store.regions.cluster.allows(CLUSTER_VERSION_OF_PROTOCOL_4)
     )
       return undefined;
-    const { members, peerId, rangeVersion } = peer.region;
+    const { members, peerId, epochVersion: rangeVersion } = peer.region;
     if (!members.voters.includes(peerId) || this.#sweep.isClosed) return undefined;
     const ring = members.voters.map((id) => peer.storeOf(id)).sort((a, b) => a - b);
     const own = ring.indexOf(store.options.storeId);
@@ -167,7 +167,7 @@ export class ReplicaComparer {
   }
 
   #checkUnchanged({ peer, rangeVersion }: Comparison): void {
-    if (this.#host.store.regions.isCurrent(peer) && peer.region.rangeVersion === rangeVersion)
+    if (this.#host.store.regions.isCurrent(peer) && peer.region.epochVersion === rangeVersion)
       return;
     throw new NokvError('NOKV_EPOCH', 'Cannot compare: the replica has changed');
   }
@@ -253,7 +253,7 @@ class ReplicaDigests {
     this.#store = store;
     this.#session = session;
     this.#sweep = sweep;
-    const { regionId, rangeVersion, applied, maxVersion, nowMs } = region;
+    const { regionId, epochVersion: rangeVersion, applied, maxVersion, nowMs } = region;
     this.#region = { regionId, rangeVersion };
     const timeMs = Math.floor(Math.max(nowMs, clock.nowMs()));
     this.#snapshot = { applied, at: { version: Math.max(1, maxVersion), timeMs, regionId: 0 } };

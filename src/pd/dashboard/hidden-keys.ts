@@ -6,7 +6,7 @@
  */
 import type { AlarmView, ClusterView, FindingView, RegionView, TrafficView } from './view-types.js';
 
-export const HIDDEN_KEY = '(hidden)';
+const HIDDEN_KEY = '(hidden)';
 
 /** The details of these alarms describe a machine or a store, and never its rows. */
 const KEYLESS_ALARM =

@@ -85,8 +85,8 @@ export class PdConnection {
   }
 
   /** Sends a request. Requires `isResponsive`. */
-  ask(asker: PendingRequest): void {
-    this.#link.connection?.send(asker);
+  send(request: PendingRequest): void {
+    this.#link.connection?.send(request);
   }
 
   /** Returns true if the member has sent nothing since `sinceMs`. In that case it gets no more requests until it sends something. */

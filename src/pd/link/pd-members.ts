@@ -53,11 +53,11 @@ export class PdMembers {
   }
 
   /** Asks a member for the list of members. Every member answers, also one that does not lead or runs an older release. */
-  ask(connection: PdConnection): void {
+  requestFrom(connection: PdConnection): void {
     if (this.#memory === undefined || !connection.isResponsive || this.#asking.has(connection))
       return;
     this.#asking.add(connection);
-    connection.ask({
+    connection.send({
       request: () => STATUS_REQUEST,
       onResponse: ({ result }) => {
         this.#asking.delete(connection);

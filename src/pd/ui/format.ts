@@ -1,20 +1,11 @@
 /** Formats numbers, sizes and times for the dashboard. */
-
-const UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'] as const;
+import { formatBytes, formatCount } from '../../base/text/number-format.js';
 
 /** "512 B", "72.0 MiB", "240 MiB". */
-export function bytesText(bytes: number): string {
-  let [value, unit] = [bytes, 0];
-  while (value >= 1023.5 && unit < UNITS.length - 1) {
-    value /= 1024;
-    unit++;
-  }
-  return `${value.toFixed(unit === 0 || value >= 99.95 ? 0 : 1)} ${UNITS[unit] ?? ''}`;
-}
+export const bytesText = formatBytes;
 
-/** "88,213". */
-export const countText = (count: number): string =>
-  String(Math.round(count)).replace(/\B(?=(\d{3})+$)/g, ',');
+/** Formats a count or a rate as a whole number: "88,213". */
+export const countText = (count: number): string => formatCount(Math.round(count));
 
 /** "4 s", "12 min", "3 h", "364 d". */
 export function durationText(ms: number): string {

@@ -1,6 +1,6 @@
 /**
  * The raft log of one region, as the consensus core reads it: where each entry lies, and the newest entries themselves. Owned by
- * raft-log.ts, which writes the records; an entry whose data is not in memory any more is read back from its record, and checked.
+ * raft-log-store.ts, which writes the records; an entry whose data is not in memory any more is read back from its record, and checked.
  *
  * Invariant: #slots[i] is the entry with index offset + 1 + i.
  */

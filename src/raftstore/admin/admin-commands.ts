@@ -60,12 +60,12 @@ export class AdminCommands {
     return nodeStatus(this.#host);
   }
 
-  /** Handles a command for the leader of a region. `rangeVersion` is the epoch version that the sender expects, or 0 for any. */
-  handle(peer: Peer, call: AdminCommand, rangeVersion: number): Reply | Promise<Reply> {
+  /** Handles a command for the leader of a region. `epochVersion` is the epoch version that the sender expects, or 0 for any. */
+  handle(peer: Peer, call: AdminCommand, epochVersion: number): Reply | Promise<Reply> {
     // A merge without a target only tests whether this store supports merges, before it gets any entry about one.
     if (call.kind === 'merge' && call.into === 0) return this.status();
     if (!peer.isLeader || peer.region.appliedTerm !== peer.term) return NOT_LEADER;
-    if (rangeVersion !== 0 && rangeVersion !== peer.region.rangeVersion) {
+    if (epochVersion !== 0 && epochVersion !== peer.region.epochVersion) {
       return refused(
         'NOKV_EPOCH',
         'Cannot run the admin command: the range of the region has changed',

@@ -116,8 +116,8 @@ export class ChangeGuard {
 /** True if the change, which was planned for `row`, does not fit the region any more. */
 const hasMovedOn = (peer: Peer, region: Peer['region']): boolean =>
   peer.requests.isChangingRange ||
-  peer.region.memberVersion !== region.memberVersion ||
-  peer.region.rangeVersion !== region.rangeVersion;
+  peer.region.confVersion !== region.confVersion ||
+  peer.region.epochVersion !== region.epochVersion;
 
 /** The response to a command that the guard has refused. */
 export function refusalOf(hazard: Hazard | 'not-leader', { leaves }: PlannedChange): Reply {

@@ -1,6 +1,6 @@
 /**
  * Region merge. The source region becomes part of its neighbour, the target. Both have their replicas on the same stores, so no
- * row moves. "Epoch version" means the field `rangeVersion`.
+ * row moves.
  *
  * 1. Trigger. An operator or PD sends a `merge` command to the leader of the source (`prepareMerge`). From then on the stores
  *    finish or roll back the merge by themselves (`Merges`).
@@ -89,9 +89,9 @@ export function prepareMerge(
       hint: 'Every store of the two regions must keep up with their logs. "nokv doctor" shows what to do',
     });
   }
-  const { rangeVersion: version } = target.region;
-  const { memberVersion } = region;
-  if (proposeMergeStep(source, { kind: 'prepare', regionId: targetId, version, memberVersion }))
+  const { epochVersion: version } = target.region;
+  const { confVersion } = region;
+  if (proposeMergeStep(source, { kind: 'prepare', regionId: targetId, version, confVersion }))
     return undefined;
   const message = 'Cannot merge: a split or merge of the region is in progress';
   return refused('NOKV_BUSY', message, { isRetryable: true });
@@ -197,13 +197,13 @@ export class Merges {
     const { dependsOn: dependency, stores } = source.region;
     if (dependency === undefined || this.#host.regions.isFrozen(source)) return;
     const target = this.#live(dependency.regionId);
-    const { rangeVersion = 0 } = target?.region ?? {};
-    if (rangeVersion > dependency.version) {
+    const { epochVersion = 0 } = target?.region ?? {};
+    if (epochVersion > dependency.version) {
       // A commit would have destroyed the source in the same batch that advanced the target's version. So the merge can never commit.
       proposeMergeStep(source, { kind: 'rollback' });
       return;
     }
-    const isReady = rangeVersion === dependency.version;
+    const isReady = epochVersion === dependency.version;
     const isLate = this.#hasWaited(source.regionId, PREPARED_MS_MAX);
     source.setMergeStalled(isLate);
     const isHopeless =
@@ -228,37 +228,37 @@ export class Merges {
     state: MergeMessageState,
   ): void {
     const { regions, transport } = this.#host;
-    const note: MergeMessage = { regionId, into, version, index, state };
+    const payload: MergeMessage = { regionId, into, version, index, state };
     for (const storeId of to) {
-      if (storeId === regions.store.storeId) this.receive(storeId, note);
-      else transport.send(storeId, { kind: 'merge', note });
+      if (storeId === regions.store.storeId) this.receive(storeId, payload);
+      else transport.send(storeId, { kind: 'merge', payload });
     }
   }
 
   /** Handles a merge message from a store, which may be this one. */
-  receive(fromStore: number, note: MergeMessage): void {
-    if (note.state === 'taken' || note.state === 'free') {
-      this.#onResult(note);
+  receive(fromStore: number, payload: MergeMessage): void {
+    if (payload.state === 'taken' || payload.state === 'free') {
+      this.#onResult(payload);
       return;
     }
-    const result = this.#resultOf(note);
+    const result = this.#resultOf(payload);
     if (result !== undefined) {
-      const { into: regionId, version, index } = note;
-      this.#send([fromStore], note.regionId, { regionId, version, index }, result);
+      const { into: regionId, version, index } = payload;
+      this.#send([fromStore], payload.regionId, { regionId, version, index }, result);
       return;
     }
-    const target = this.#live(note.into);
+    const target = this.#live(payload.into);
     // A target that is itself the source of a prepared merge must keep its version until that merge has been decided.
-    if (target?.region.rangeVersion !== note.version || target.region.dependsOn !== undefined)
+    if (target?.region.epochVersion !== payload.version || target.region.dependsOn !== undefined)
       return;
-    if (note.state === 'over') proposeMergeStep(target, { kind: 'rollback' });
-    else if (note.state === 'ready') this.#onReady(fromStore, note, target);
+    if (payload.state === 'over') proposeMergeStep(target, { kind: 'rollback' });
+    else if (payload.state === 'ready') this.#onReady(fromStore, payload, target);
   }
 
   /** Returns whether a merge was committed (`taken`) or rolled back (`free`), if the metadata of any region on this store shows it. */
-  #resultOf(note: MergeMessage): 'taken' | 'free' | undefined {
+  #resultOf(payload: MergeMessage): 'taken' | 'free' | undefined {
     for (const { region } of this.#host.regions.peers.values()) {
-      const result = region.state === 'live' ? mergeOutcomeIn(region, note) : undefined;
+      const result = region.state === 'live' ? mergeOutcomeIn(region, payload) : undefined;
       if (result !== undefined) return result;
     }
     return undefined;
@@ -282,7 +282,7 @@ export class Merges {
     for (const storeId of region.stores.values()) if (!ready.stores.has(storeId)) return;
     proposeMergeStep(target, {
       kind: 'commit',
-      memberVersion: region.memberVersion,
+      confVersion: region.confVersion,
       source: source.region,
     });
   }
@@ -328,7 +328,7 @@ export class Merges {
     dependency: RegionDependency,
     parent: Peer,
   ): void {
-    if (parent.region.rangeVersion > dependency.version) {
+    if (parent.region.epochVersion > dependency.version) {
       // After a failure, the next tick tries again.
       this.#host.joiner.forget(regionId, peerId).catch(() => undefined);
     } else if (this.#hasWaited(regionId, PENDING_SPLIT_MS_MAX)) {

@@ -67,7 +67,7 @@ export interface AutoSplitterHost {
 /** A split that a check has found necessary. It is valid only for the region's epoch at the time of the check. */
 interface PlannedSplit {
   readonly regionId: number;
-  readonly rangeVersion: number;
+  readonly epochVersion: number;
   readonly storeIds: readonly number[];
   readonly key: Uint8Array;
   /** The size or load of the region, divided by its limit. */
@@ -133,7 +133,7 @@ export class AutoSplitter {
       if (key !== undefined) {
         const storeIds = [...region.stores.values()];
         const overload = Math.max(size, load);
-        splits.push({ regionId, rangeVersion: region.rangeVersion, storeIds, key, overload });
+        splits.push({ regionId, epochVersion: region.epochVersion, storeIds, key, overload });
       } else if (checks > 0) busyChecks.set(regionId, checks);
     }
     this.#busyChecks = busyChecks;
@@ -142,7 +142,7 @@ export class AutoSplitter {
 
   /** Performs steps 2 to 4, and resolves when the leader has accepted the split. */
   async #split(planned: PlannedSplit): Promise<void> {
-    const { regionId, rangeVersion, storeIds, key } = planned;
+    const { regionId, epochVersion, storeIds, key } = planned;
     const unreachable = storeIds.find((storeId) => !this.#host.isReachable(storeId));
     if (unreachable !== undefined) {
       throw new NokvError('NOKV_IO', `Cannot split: store ${unreachable} does not answer`);
@@ -155,7 +155,7 @@ export class AutoSplitter {
     try {
       for (const join of joins) if (join.status === 'rejected') throw join.reason;
       const call = { kind: 'split', key, regionId: newRegionId, peers } as const;
-      await this.#send(this.#host.storeId, call, regionId, rangeVersion);
+      await this.#send(this.#host.storeId, call, regionId, epochVersion);
     } catch (error) {
       // The request went to this store, so its failure is never in doubt: no split entry names these replicas.
       const forget = ({ storeId, peerId }: SplitCall['peers'][number]): Promise<NodeStatus> =>
@@ -169,10 +169,10 @@ export class AutoSplitter {
   async #join(
     storeId: number,
     newRegionId: number,
-    { regionId, rangeVersion }: PlannedSplit,
+    { regionId, epochVersion }: PlannedSplit,
   ): Promise<SplitCall['peers'][number]> {
     const { clusterId } = this.#host.store;
-    const call = { kind: 'join', clusterId, from: { regionId, rangeVersion } } as const;
+    const call = { kind: 'join', clusterId, from: { regionId, rangeVersion: epochVersion } } as const;
     const { regions } = await this.#send(storeId, call, newRegionId);
     return { storeId, peerId: regions.find((one) => one.regionId === newRegionId)?.peerId ?? 0 };
   }
@@ -182,13 +182,13 @@ export class AutoSplitter {
     storeId: number,
     call: Call,
     regionId: number,
-    rangeVersion = 0,
+    epochVersion = 0,
   ): Promise<NodeStatus> {
     if (this.#isClosed) throw new NokvError('NOKV_CLOSED', 'Cannot split: the store is stopping');
     const request = {
       leftMs: RESPONSE_MS,
       regionId,
-      rangeVersion,
+      rangeVersion: epochVersion,
       term: 0,
       requestId: undefined,
       call,
@@ -215,7 +215,7 @@ export function parentOfJoin(regions: Regions, { from }: JoinCall): RegionDepend
   const { regionId, rangeVersion: version } = from;
   const parent = regions.peers.get(regionId)?.region;
   const canSplit = parent?.state === 'live' && parent.dependsOn === undefined;
-  if (!canSplit || parent.rangeVersion > version) {
+  if (!canSplit || parent.epochVersion > version) {
     throw new NokvError('NOKV_EPOCH', `Cannot join: the range of region ${regionId} has changed`);
   }
   return { regionId, version, index: parent.origin };

@@ -48,7 +48,7 @@ export class RecentChanges {
       if (entry === undefined) break;
       if (entry.type !== ENTRY_NORMAL || entry.data.length === 0) continue;
       const decoded = decodeRegionEntry(entry.data, `entry ${index} of region ${region.regionId}`);
-      if (decoded.rangeVersion !== region.rangeVersion || decoded.ingest !== undefined) break;
+      if (decoded.epochVersion !== region.epochVersion || decoded.ingest !== undefined) break;
       found.push(decoded);
       bytes += entry.data.length;
       recent.from = Math.min(recent.from, decoded.version - 1);

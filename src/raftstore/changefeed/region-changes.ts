@@ -46,7 +46,7 @@ import { type ChangedRows, RecentChanges, touches } from './recent-changes.js';
 import type { HeldLock, LockTable } from '../txn/lock-table.js';
 import { checkNotMerging, checkRangeInRegion } from '../region-checks.js';
 import { familyNameOf } from '../read/region-reader.js';
-import type { RegionWriteQueue } from '../write/write-queue.js';
+import type { RegionWriteQueue } from '../write/region-write-queue.js';
 import type { PendingRequest } from '../write/write-requests.js';
 import type { FoundChanges, StoredChanges } from './stored-changes.js';
 

@@ -90,9 +90,9 @@ function isResolved({ lost }: ResolveTsHost, leader: Peer, timestamp: number): b
 }
 
 function describe({ region, term, safePoint, requests, clock }: Peer): ResolvedRegion {
-  const { regionId, rangeVersion, start, end, maxVersion, members } = region;
+  const { regionId, epochVersion, start, end, maxVersion, members } = region;
   return {
-    ...{ regionId, rangeVersion, term, start, end, maxVersion, safePoint },
+    ...{ regionId, rangeVersion: epochVersion, term, start, end, maxVersion, safePoint },
     voters: members.voters,
     votersOutgoing: members.votersOutgoing,
     unordered: requests.refused,

@@ -7,6 +7,7 @@ import { compareArrays } from '../../base/bytes/bytes.js';
 import type { Clock, Timer } from '../../base/env.js';
 import type { RowRange } from '../../base/key-range.js';
 import { MIB } from '../../base/limits.js';
+import { SerialQueue } from '../../base/serial-queue.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { ChangedRow } from '../../rpc/messages/changes.js';
 
@@ -29,7 +30,7 @@ export class StoredChanges {
   readonly #mayCutRange: boolean;
   #found: (FoundChanges & { readonly range: RowRange }) | undefined = undefined;
   #timer: Timer | undefined = undefined;
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #reads = new SerialQueue();
 
   /** With `mayCutRange`, a result that would be too large has all versions of the first keys, instead of the first versions of all keys. */
   constructor(db: ClusterDb, clock: Clock, mayCutRange = false) {
@@ -56,9 +57,7 @@ export class StoredChanges {
    * @throws (rejects) as `isWanted`; CorruptionError, IoError, ClosedError
    */
   read(range: RowRange, above: number, upTo: number, isWanted: () => boolean): Promise<boolean> {
-    const reading = this.#last.then(() => this.#read(range, above, upTo, isWanted));
-    this.#last = reading.catch(() => undefined);
-    return reading;
+    return this.#reads.run(() => this.#read(range, above, upTo, isWanted));
   }
 
   async #read(

@@ -5,6 +5,7 @@
 import { assert } from '../../base/assert.js';
 import type { Log } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
+import { SerialQueue } from '../../base/serial-queue.js';
 import type { BatchOperation } from '../../engine/batch.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import { FAMILY_SYSTEM } from '../../engine/key.js';
@@ -36,8 +37,7 @@ export class ClusterState {
   readonly #log: Log;
   #store: StoreRow;
   #row: RecordRow;
-  /** Resolves when the last change that was requested has ended. */
-  #changing: Promise<void> = Promise.resolve();
+  readonly #changes = new SerialQueue();
   #isLearning = false;
   /** The record of another node with the latest state of a restore, until this store's own record has caught up. */
   #heard: ClusterRecord | undefined;
@@ -83,7 +83,7 @@ export class ClusterState {
   }
 
   /** Notes the restore in the record of another node, before `learn` has stored it. A new workdir believes any node. */
-  hearOfRestore(other: ClusterRecord): void {
+  observeRestore(other: ClusterRecord): void {
     const { identity, revision, restore } = this.record;
     const isOurs =
       identity === 0 ? revision === BLANK_RECORD.revision : identity === other.identity;
@@ -121,9 +121,7 @@ export class ClusterState {
 
   /** Runs a change after all earlier ones have ended, so that each builds on what is durable. */
   serialize(change: () => Promise<void>): Promise<void> {
-    const changed = this.#changing.then(change);
-    this.#changing = changed.catch(() => undefined);
-    return changed;
+    return this.#changes.run(change);
   }
 
   /** Writes the store row together with `rows`. Call it only within `serialize`. @throws (rejects) the errors of an engine commit */

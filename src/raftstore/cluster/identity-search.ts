@@ -38,8 +38,8 @@ export class IdentitySearch {
   }
 
   /** Returns false if the message does not come from a member of one of this store's regions. */
-  receive(fromStore: number, note: IdentityMessage): boolean {
-    const { regionId, from, to, identity, isDecided } = note;
+  receive(fromStore: number, payload: IdentityMessage): boolean {
+    const { regionId, from, to, identity, isDecided } = payload;
     const region = this.#regions.peers.get(regionId)?.region;
     if (region?.peerId !== to || region.stores.get(from) !== fromStore) return false;
     const own = this.#cluster.record.identity;
@@ -99,8 +99,8 @@ export class IdentitySearch {
     const storeId = region.stores.get(to) ?? 0;
     // An older store would close the connection on this message.
     if ((this.#transport.versionOf?.(storeId) ?? 0) < VERSION_OF_CLUSTER_RECORD) return;
-    const note = { regionId: region.regionId, from: region.peerId, to, identity, isDecided };
-    this.#transport.send(storeId, { kind: 'identity', note });
+    const payload = { regionId: region.regionId, from: region.peerId, to, identity, isDecided };
+    this.#transport.send(storeId, { kind: 'identity', payload });
   }
 
   close(): void {

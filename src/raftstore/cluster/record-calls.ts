@@ -26,7 +26,7 @@ const NO_IDENTITY = refused(
 export function observeNode(cluster: ClusterState, remote: Remote, isTrusted: boolean): void {
   const { record } = cluster;
   checkRemote(record, remote);
-  cluster.hearOfRestore(remote.record);
+  cluster.observeRestore(remote.record);
   if (provesNoUsers(cluster, remote)) cluster.access.learn(NO_USERS);
   const isAdopted = isTrusted && record.identity === 0;
   if (record.identity !== remote.record.identity && !isAdopted) return;

@@ -15,7 +15,7 @@ import { GIB, KIB, MIB } from '../../base/limits.js';
 import { FAMILY_OWNERS } from '../../engine/key.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { DiskUse } from '../../engine/write/disk-room.js';
-import type { RaftLog } from '../../raft/log/raft-log.js';
+import type { RaftLogStore } from '../../raft/log/raft-log-store.js';
 import type { Call } from '../../rpc/messages/calls.js';
 import { isBulkCall } from '../../rpc/messages/ingest.js';
 import type { RowOperation } from '../../rpc/messages/kv.js';
@@ -52,7 +52,7 @@ const RELEASE_PREFIXES = ['o', 't'].map((section) =>
 export interface DiskSpaceHost {
   readonly storeId: number;
   readonly db: ClusterDb;
-  readonly log: RaftLog;
+  readonly log: RaftLogStore;
   readonly logShare: LogBudget;
   readonly fitness: Fitness;
   readonly transport: Pick<Transport, 'isConnected'>;

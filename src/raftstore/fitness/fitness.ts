@@ -147,7 +147,7 @@ export class Fitness {
   #send({ syncs, spareBytes }: Vitals): void {
     const { transport, others } = this.#host;
     const isListed = this.#unfitRegions.size <= UNFIT_REGIONS_MAX;
-    const note: FitnessMessage = {
+    const payload: FitnessMessage = {
       handicap: isListed ? this.#handicap : this.#handicap | BAD_REPLICA,
       syncUs: Math.ceil(syncs.meanMs * 1000),
       spareBytes,
@@ -156,7 +156,7 @@ export class Fitness {
     this.#sentSpareBytes = spareBytes;
     for (const storeId of others()) {
       if (transport.isConnected(storeId) && !this.#isOlder(storeId))
-        transport.send(storeId, { kind: 'fitness', note });
+        transport.send(storeId, { kind: 'fitness', payload });
     }
     for (const storeId of this.#reports.keys())
       if (this.#recentReport(storeId) === undefined) this.#reports.delete(storeId);

@@ -6,7 +6,7 @@
 import type { Env } from '../../base/env.js';
 import { lacksDescriptors, NokvError } from '../../base/errors.js';
 import { unreadableFileOf } from '../../engine/inspect/bad-sectors.js';
-import type { RaftLog } from '../../raft/log/raft-log.js';
+import type { RaftLogStore } from '../../raft/log/raft-log-store.js';
 import { refused, type Reply } from '../responses.js';
 import type { Alarms } from '../status/alarms.js';
 
@@ -36,7 +36,7 @@ export interface WriteStallHost {
   readonly env: Pick<Env, 'clock' | 'fs' | 'log' | 'net'>;
   isSyncHung(): boolean;
   isRotating(): boolean;
-  /** The result of `RaftLog.checkPlace`. */
+  /** The result of `RaftLogStore.checkPlace`. */
   placeError(): NokvError | undefined;
   /** The error with which the current apply batch keeps failing. */
   applyError(): NokvError | undefined;
@@ -101,7 +101,7 @@ export class WriteStall {
   }
 
   /** Writes the log's record. After a transient error, the record stays in the log and grows, and the write is repeated once a tick. */
-  writeRecord(log: RaftLog): void {
+  writeRecord(log: RaftLogStore): void {
     if (this.#logError !== undefined && !this.#isRetryDue) return;
     this.#isRetryDue = false;
     try {

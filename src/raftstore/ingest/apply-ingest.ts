@@ -35,7 +35,7 @@ export function hasValueOf(snapshot: RegionMeta, replica: RegionMeta, key: Uint8
   const isLater =
     snapshot.regionId === replica.regionId
       ? snapshot.applied > replica.applied
-      : snapshot.rangeVersion > replica.rangeVersion;
+      : snapshot.epochVersion > replica.epochVersion;
   return isLater && containsKey(snapshot, key);
 }
 

@@ -14,7 +14,7 @@
  */
 import type { Env, Log } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
-import type { RaftLog } from '../../raft/log/raft-log.js';
+import type { RaftLogStore } from '../../raft/log/raft-log-store.js';
 import { newClusterRecord } from '../../rpc/messages/cluster-record.js';
 import type { BootstrapMessage, PeerMessage } from '../../rpc/messages/peer.js';
 import { identityOfFirstPeers } from '../region/cluster-identity.js';
@@ -38,7 +38,7 @@ const START_HINT =
 export interface BootstrapHost {
   readonly env: Pick<Env, 'simulation'>;
   readonly log: Log;
-  readonly raftLog: RaftLog;
+  readonly raftLog: RaftLogStore;
   readonly regions: Regions;
   /** The regions with which the cluster starts. */
   readonly firstRegions: readonly InitialRegion[];
@@ -74,10 +74,10 @@ export class Bootstrap {
    * alone while the other stores wait for it, and acknowledge writes that are on one disk only.
    * @throws NokvError NOKV_REFUSED
    */
-  checkMembers({ regionId, state, stores, memberVersion }: RegionMeta): void {
+  checkMembers({ regionId, state, stores, confVersion }: RegionMeta): void {
     const configured = this.#firstRegion(regionId)?.members ?? [];
     if (!configured.includes(this.#host.regions.store.storeId)) return;
-    if (state === 'gone' || stores.size === 0 || memberVersion > BOOTSTRAP_CONF_VERSION) return;
+    if (state === 'gone' || stores.size === 0 || confVersion > BOOTSTRAP_CONF_VERSION) return;
     const members = [...stores.values()].sort((a, b) => a - b);
     const wanted = [...new Set(configured)].sort((a, b) => a - b);
     if (members.join() === wanted.join()) return;
@@ -97,7 +97,7 @@ export class Bootstrap {
     peerId,
     state,
     stores,
-    memberVersion,
+    confVersion,
     dependsOn: dependency,
   }: RegionMeta): void {
     const { regions, raftLog } = this.#host;
@@ -113,7 +113,7 @@ export class Bootstrap {
       dependsOn: dependency,
       isWriting: false,
       problem: isWaiting ? WAITS_TO_BE_ADDED : '',
-      role: isWaiting && memberVersion > 0 ? 'removed' : 'waiting',
+      role: isWaiting && confVersion > 0 ? 'removed' : 'waiting',
     };
     regions.addPending(replica);
     this.#advance(replica);
@@ -141,8 +141,8 @@ export class Bootstrap {
     for (const { regionId, agreement } of this.#host.regions.pending.values()) {
       if (agreement.mustBeAdded) continue;
       const { storeId, peerId, persisted } = agreement;
-      const note = { regionId, storeId, peerId, kept: persisted, isStarted: false };
-      this.#host.broadcast({ kind: 'first-start', note });
+      const payload = { regionId, storeId, peerId, kept: persisted, isStarted: false };
+      this.#host.broadcast({ kind: 'first-start', payload });
     }
   }
 
@@ -178,13 +178,13 @@ export class Bootstrap {
     this.#host.log.write('error', message, { region: regionId, store: storeId });
   }
 
-  #broadcastIds({ regionId, peerId, stores, memberVersion }: RegionMeta, isStarted: boolean): void {
+  #broadcastIds({ regionId, peerId, stores, confVersion }: RegionMeta, isStarted: boolean): void {
     // After a configuration change the bootstrap is over for good. The empty set tells the receiver to wait until it is added.
-    const hasChanged = isStarted && memberVersion !== BOOTSTRAP_CONF_VERSION;
+    const hasChanged = isStarted && confVersion !== BOOTSTRAP_CONF_VERSION;
     const kept = hasChanged ? new Map<number, number>() : peerIdsByStore(stores);
     const { storeId } = this.#host.regions.store;
-    const note = { regionId, storeId, peerId, kept, isStarted };
-    this.#host.broadcast({ kind: 'first-start', note });
+    const payload = { regionId, storeId, peerId, kept, isStarted };
+    this.#host.broadcast({ kind: 'first-start', payload });
   }
 
   /** Takes the next step of the agreement, unless the previous step is still being written. */

@@ -21,7 +21,7 @@ import { drawPeerId } from '../../base/cluster-ids.js';
 import type { Env } from '../../base/env.js';
 import { hasCode, NokvError } from '../../base/errors.js';
 import { Poller } from '../../base/time/poll.js';
-import type { RaftLog } from '../../raft/log/raft-log.js';
+import type { RaftLogStore } from '../../raft/log/raft-log-store.js';
 import type { PeerMessage, RemovalMessage } from '../../rpc/messages/peer.js';
 import { isTransient } from '../fitness/write-stall.js';
 import type { Peer, RaftTimes } from '../peer.js';
@@ -43,7 +43,7 @@ const MERGED_CONF_VERSION = Number.MAX_SAFE_INTEGER;
 export interface DestroyerHost {
   readonly env: Pick<Env, 'clock' | 'log' | 'random'>;
   readonly times: RaftTimes;
-  readonly raftLog: RaftLog;
+  readonly raftLog: RaftLogStore;
   readonly regions: Regions;
   readonly bootstrap: Bootstrap;
   readonly orphanedData: OrphanedDataCleaner;
@@ -77,10 +77,10 @@ export class Destroyer {
     const { times, regions, bootstrap } = this.#host;
     const ticks = peer.countTickWithoutLeader();
     if (ticks <= SILENT_ELECTIONS * times.electionTicks || ticks % QUERY_TICKS !== 0) return;
-    const { regionId, peerId, memberVersion, state } = peer.region;
+    const { regionId, peerId, confVersion, state } = peer.region;
     if (state === 'live') {
-      const note = { regionId, peerId, memberVersion, isRemoved: false };
-      this.#host.broadcast({ kind: 'removal', note });
+      const payload = { regionId, peerId, confVersion, isRemoved: false };
+      this.#host.broadcast({ kind: 'removal', payload });
       return;
     }
     regions.stopPeer(peer);
@@ -96,24 +96,24 @@ export class Destroyer {
   /** Confirms the removal if this store has proof of it. A peer that may still be in its group gets no answer. */
   #answerQuery(fromStore: number, query: RemovalMessage): void {
     const { regions } = this.#host;
-    const confirm = (memberVersion: number): void => {
-      const note = { ...query, memberVersion, isRemoved: true };
-      this.#host.send(fromStore, { kind: 'removal', note });
+    const confirm = (confVersion: number): void => {
+      const payload = { ...query, confVersion, isRemoved: true };
+      this.#host.send(fromStore, { kind: 'removal', payload });
     };
     const region = regions.peers.get(query.regionId)?.region;
     if (region?.state !== 'live') {
       if (regions.mergeTargetOf(query.regionId) !== undefined) confirm(MERGED_CONF_VERSION);
-    } else if (region.memberVersion > query.memberVersion && !region.stores.has(query.peerId)) {
-      confirm(region.memberVersion);
+    } else if (region.confVersion > query.confVersion && !region.stores.has(query.peerId)) {
+      confirm(region.confVersion);
     }
   }
 
-  #onRemovalConfirmed({ regionId, peerId, memberVersion }: RemovalMessage): void {
+  #onRemovalConfirmed({ regionId, peerId, confVersion }: RemovalMessage): void {
     const peer = this.#host.regions.peers.get(regionId);
     if (peer?.region.state !== 'live' || peer.region.peerId !== peerId) return;
     // A prepared merge source must keep its data until the local target has applied the merge (admin/merge.ts).
-    if (memberVersion === MERGED_CONF_VERSION && peer.region.dependsOn !== undefined) return;
-    if (memberVersion > peer.region.memberVersion) this.destroyRemoved(peer);
+    if (confVersion === MERGED_CONF_VERSION && peer.region.dependsOn !== undefined) return;
+    if (confVersion > peer.region.confVersion) this.destroyRemoved(peer);
   }
 
   /** Destroys a peer that a configuration change has removed. */
@@ -137,11 +137,11 @@ export class Destroyer {
   }
 
   async #replaceWithPending(
-    { regionId, memberVersion }: RegionMeta,
+    { regionId, confVersion }: RegionMeta,
     freeKeys?: () => void,
   ): Promise<void> {
     const { env, bootstrap, orphanedData } = this.#host;
-    const region = waitingRegion(regionId, drawPeerId(env.random), memberVersion);
+    const region = waitingRegion(regionId, drawPeerId(env.random), confVersion);
     if (!(await this.#save(region, 'cannot store a new peer id after a removal'))) return;
     freeKeys?.();
     bootstrap.addPending(region);

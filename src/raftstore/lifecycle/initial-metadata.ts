@@ -56,13 +56,13 @@ export const regionPut = (region: RegionMeta): BatchOperation =>
 export function waitingRegion(
   regionId: number,
   peerId: number,
-  memberVersion: number,
+  confVersion: number,
   dependency?: RegionDependency,
 ): RegionMeta {
   return {
     ...emptyRegion(regionId, peerId, new Map()),
     state: 'waiting',
-    memberVersion,
+    confVersion,
     dependsOn: dependency,
   };
 }
@@ -74,8 +74,8 @@ export function emptyRegion(regionId: number, peerId: number, ids: IdSet): Regio
     peerId,
     start: undefined,
     end: undefined,
-    rangeVersion: 0,
-    memberVersion: 0,
+    epochVersion: 0,
+    confVersion: 0,
     stores: new Map([...ids].map(([storeId, id]) => [id, storeId])),
     addresses: new Map(),
     members: new ConfState(),
@@ -108,8 +108,8 @@ export function bootstrappedRegion(
     state: 'live',
     start: range?.start,
     end: range?.end,
-    rangeVersion: 1,
-    memberVersion: BOOTSTRAP_CONF_VERSION,
+    epochVersion: 1,
+    confVersion: BOOTSTRAP_CONF_VERSION,
     members: new ConfState(voters),
     applied: 1,
     appliedTerm: 1,

@@ -5,13 +5,13 @@
 import { DurationHistogram } from '../../base/time/duration-histogram.js';
 import type { Clock } from '../../base/env.js';
 import type { Message } from '../../raft/core/index.js';
-import type { RaftLog } from '../../raft/log/raft-log.js';
+import type { RaftLogStore } from '../../raft/log/raft-log-store.js';
 import { RecentSyncs, type SyncSummary } from '../fitness/recent-syncs.js';
 import type { Peer } from '../peer.js';
 
 export interface LogSyncerHost {
   readonly clock: Clock;
-  readonly log: RaftLog;
+  readonly log: RaftLogStore;
   /** Delivers responses whose record is durable. */
   respond(peer: Peer, responses: readonly Message[]): void;
   /** Schedules an iteration of the Raft loop. */

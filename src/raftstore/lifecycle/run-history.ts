@@ -8,7 +8,7 @@ import { checkRowFormat } from '../../base/bytes/format-byte.js';
 import type { Clock } from '../../base/env.js';
 import { CorruptionError } from '../../base/errors.js';
 import type { LogPosition } from '../../log/record-log.js';
-import type { RaftLog } from '../../raft/log/raft-log.js';
+import type { RaftLogStore } from '../../raft/log/raft-log-store.js';
 import { STORE_RUNS } from '../../rpc/messages/follow-codec.js';
 import type { StoreRun, StoreRuns } from '../../rpc/messages/follow.js';
 
@@ -18,7 +18,7 @@ const RUNS_MAX = 128;
 /** This many hexadecimal digits fit into a safe integer. */
 const ID_DIGITS = 13;
 
-type Log = Pick<RaftLog, 'openId' | 'previousEnd' | 'lastingPosition'>;
+type Log = Pick<RaftLogStore, 'openId' | 'previousEnd' | 'lastingPosition'>;
 
 const runOf = (id: number, { fileNumber, bytes }: LogPosition): StoreRun => ({
   id,

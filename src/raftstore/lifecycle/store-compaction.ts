@@ -12,7 +12,7 @@ import { Poller } from '../../base/time/poll.js';
 import { wallMsOf } from '../../base/time/timestamp.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
 import type { OnlineCompaction } from '../../engine/region/online-compaction.js';
-import type { RaftLog } from '../../raft/log/raft-log.js';
+import type { RaftLogStore } from '../../raft/log/raft-log-store.js';
 import type { CompactCall, CompactResult, StartCompaction } from '../../rpc/messages/compact.js';
 import type { Regions } from '../regions.js';
 import { found, refusedFor, type Reply } from '../responses.js';
@@ -38,7 +38,7 @@ const NO_RUN: CompactResult = {
 export interface StoreCompactionHost {
   readonly env: Pick<Env, 'clock' | 'log'>;
   readonly db: ClusterDb;
-  readonly log: RaftLog;
+  readonly log: RaftLogStore;
   readonly truncator: LogTruncator;
   readonly regions: Pick<Regions, 'space' | 'clocks' | 'gcSafePoint'>;
   /** The reply of a store that has closed or failed. Undefined while the store runs. */

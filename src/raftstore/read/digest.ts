@@ -30,16 +30,16 @@ export interface DigestHost {
 }
 
 /**
- * `rangeVersion` is the epoch version that the caller expects, or 0 for any. It keeps replicas from answering for different
+ * `epochVersion` is the epoch version that the caller expects, or 0 for any. It keeps replicas from answering for different
  * ranges.
  */
 export function digestPage(
   host: DigestHost,
   { region, locks, safePoint }: Pick<Peer, 'region' | 'locks' | 'safePoint'>,
   call: DigestCall,
-  rangeVersion: number,
+  epochVersion: number,
 ): Reply {
-  if (rangeVersion !== 0 && region.rangeVersion > rangeVersion) {
+  if (epochVersion !== 0 && region.epochVersion > epochVersion) {
     return refused('NOKV_EPOCH', 'Cannot compute a digest: the range of the region has changed');
   }
   if (region.state !== 'live' || region.applied < call.applied) {

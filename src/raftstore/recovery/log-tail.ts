@@ -31,7 +31,7 @@ export class LogTail {
   /** The replica's own region, and the regions that have split off it, as of the entries read so far. */
   #own: ReplicaRange;
   readonly #splitOff: ReplicaRange[] = [];
-  #memberVersion: number;
+  #confVersion: number;
   /** The last split or merge step that would change the range, until a later entry proves that it has. */
   #unproven: RegionEntry | undefined;
   /** An upper bound of the versions in the replica's rows and in the entries read so far. */
@@ -39,11 +39,11 @@ export class LogTail {
   merged: readonly MergedRegion[];
 
   constructor(host: TailHost) {
-    const { regionId, start, end, rangeVersion, applied, appliedTerm, nowMs } = host.region;
+    const { regionId, start, end, epochVersion, applied, appliedTerm, nowMs } = host.region;
     const position = { lastTerm: appliedTerm, lastIndex: applied, timeMs: Math.floor(nowMs) };
     this.#host = host;
-    this.#own = { regionId, start, end, rangeVersion, ...position };
-    this.#memberVersion = host.region.memberVersion;
+    this.#own = { regionId, start, end, rangeVersion: epochVersion, ...position };
+    this.#confVersion = host.region.confVersion;
     this.maxVersion = host.region.maxVersion;
     this.merged = host.region.merged;
   }
@@ -65,7 +65,7 @@ export class LogTail {
     if (index > log.lastIndex()) return undefined;
     const [entry] = log.entries(index, index + 1, Infinity) as [Entry];
     let writes: TailWrites | undefined = NO_WRITES;
-    if (decodeEntryChange(entry) !== undefined) this.#memberVersion++;
+    if (decodeEntryChange(entry) !== undefined) this.#confVersion++;
     else if (entry.data.length > 0) {
       const where = `entry ${index} of region ${region.regionId}`;
       writes = this.#follow(decodeRegionEntry(entry.data, where));
@@ -75,10 +75,10 @@ export class LogTail {
   }
 
   #follow(entry: RegionEntry): TailWrites | undefined {
-    const { rangeVersion, split, merge } = entry;
-    if (rangeVersion < this.#own.rangeVersion) return NO_WRITES;
-    if (rangeVersion > this.#own.rangeVersion && !this.#changeRange(rangeVersion)) return undefined;
-    const isMerge = merge?.kind === 'commit' && merge.memberVersion === this.#memberVersion;
+    const { epochVersion, split, merge } = entry;
+    if (epochVersion < this.#own.rangeVersion) return NO_WRITES;
+    if (epochVersion > this.#own.rangeVersion && !this.#changeRange(epochVersion)) return undefined;
+    const isMerge = merge?.kind === 'commit' && merge.confVersion === this.#confVersion;
     if (split !== undefined || merge !== undefined)
       this.#unproven = split !== undefined || isMerge ? entry : undefined;
     const operations = entry.operations.filter(isStorable);
@@ -93,13 +93,13 @@ export class LogTail {
   }
 
   /** Carries out the proven step. Returns false if it is a merge whose source this store has lost. */
-  #changeRange(rangeVersion: number): boolean {
+  #changeRange(epochVersion: number): boolean {
     const { split, merge } = this.#unproven ?? {};
     let { start, end } = this.#own;
     if (split !== undefined) {
       // A real replica of the new region has at least the same rows, so it must rank higher.
       const created = { regionId: split.regionId, start: split.key, lastTerm: 0, lastIndex: 0 };
-      this.#splitOff.push({ ...this.#own, ...created, rangeVersion });
+      this.#splitOff.push({ ...this.#own, ...created, rangeVersion: epochVersion });
       end = split.key;
     } else if (merge?.kind === 'commit') {
       const source = this.#host.regionOf(merge.source.regionId);
@@ -108,9 +108,9 @@ export class LogTail {
       if (end && source.start && compareArrays(end, source.start) === 0) end = source.end;
       else start = source.start;
       this.maxVersion = Math.max(this.maxVersion, source.maxVersion);
-      this.merged = [...this.merged, { regionId: source.regionId, version: rangeVersion }];
+      this.merged = [...this.merged, { regionId: source.regionId, version: epochVersion }];
     }
-    this.#own = { ...this.#own, start, end, rangeVersion };
+    this.#own = { ...this.#own, start, end, rangeVersion: epochVersion };
     this.#unproven = undefined;
     return true;
   }

@@ -90,8 +90,8 @@ export function rebuiltRegion(
     state: 'live',
     start: start?.slice(),
     end: end?.slice(),
-    rangeVersion: epoch,
-    memberVersion: epoch,
+    epochVersion: epoch,
+    confVersion: epoch,
     stores: new Map([[peerId, storeId], ...others]),
     addresses: new Map(
       [{ storeId, address }, ...learners].map((one) => [one.storeId, one.address]),

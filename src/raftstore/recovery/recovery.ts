@@ -8,7 +8,7 @@
 import type { Env } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
 import type { ClusterDb } from '../../engine/region/cluster-db.js';
-import type { RaftLog } from '../../raft/log/raft-log.js';
+import type { RaftLogStore } from '../../raft/log/raft-log-store.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4, LEGACY_RECORD } from '../../rpc/messages/cluster-record.js';
 import type {
   RebuildStep,
@@ -40,7 +40,7 @@ import { findEvidence } from './txn-evidence.js';
 export interface RecoveryHost {
   readonly env: Pick<Env, 'clock' | 'log' | 'random'>;
   readonly db: ClusterDb;
-  readonly log: RaftLog;
+  readonly log: RaftLogStore;
   readonly regions: Regions;
   readonly book: AddressBook;
   readonly destroyer: Destroyer;

@@ -81,14 +81,14 @@ export function applyConfChange(
     if (address !== undefined) addresses.set(storeId, address);
   }
   const state = ids.has(region.peerId) ? region.state : 'gone';
-  const memberVersion = region.memberVersion + 1;
+  const confVersion = region.confVersion + 1;
   return {
     ...region,
     state,
     stores,
     addresses,
     members,
-    memberVersion,
+    confVersion,
     leaving: stillLeaving(leaving, members, ids),
   };
 }

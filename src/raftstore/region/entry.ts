@@ -57,7 +57,7 @@ export interface RequestRecord {
 
 export interface RegionEntry {
   /** The epoch version when the leader proposed the entry. If the version differs at apply time, the entry has no effect. */
-  readonly rangeVersion: number;
+  readonly epochVersion: number;
   /** The default MVCC version of the operations. */
   readonly version: number;
   /** The leader's wall time in milliseconds. */
@@ -88,7 +88,7 @@ export function encodeRegionEntry(entry: RegionEntry): Uint8Array {
   const { split, merge, ingest } = entry;
   const entryKind = kindOf(entry);
   writer.u8(entryKind);
-  writer.varint(entry.rangeVersion);
+  writer.varint(entry.epochVersion);
   writer.varint(entry.version);
   writer.varint(entry.timeMs);
   writer.varint(entry.safePoint);
@@ -183,7 +183,7 @@ function readSplit(reader: ByteReader): Split {
 function writeMerge(writer: ByteWriter, step: MergeStep): void {
   writer.u8(MERGE_STEPS.indexOf(step.kind));
   if (step.kind === 'rollback') return;
-  writer.varint(step.memberVersion);
+  writer.varint(step.confVersion);
   if (step.kind === 'commit') {
     writer.sized(encodeRegionMeta(step.source));
     return;
@@ -196,11 +196,11 @@ function readMerge(reader: ByteReader, where: string): MergeStep {
   const kind = MERGE_STEPS[reader.u8()];
   if (kind === undefined || !reader.ok) throw corruption(reader, where);
   if (kind === 'rollback') return { kind };
-  const memberVersion = reader.read();
+  const confVersion = reader.read();
   if (kind === 'prepare') {
-    return { kind, memberVersion, regionId: reader.read(), version: reader.read() };
+    return { kind, confVersion, regionId: reader.read(), version: reader.read() };
   }
-  return { kind, memberVersion, source: decodeRegionMeta(reader.sized(), where) };
+  return { kind, confVersion, source: decodeRegionMeta(reader.sized(), where) };
 }
 
 function maxEncodedSize(entry: RegionEntry): number {
@@ -214,7 +214,7 @@ function maxEncodedSize(entry: RegionEntry): number {
 export function decodeRegionEntry(bytes: Uint8Array, where: string): RegionEntry {
   const reader = new ByteReader(bytes, 0, bytes.length);
   const head = decodeHead(reader, where);
-  const { rangeVersion, timeMs, safePoint, keepFrom, commands } = head;
+  const { epochVersion, timeMs, safePoint, keepFrom, commands } = head;
   const change = readFieldsOfKind(reader, head.kind, where);
   const operations: BatchOperation[] = [];
   for (let left = reader.read(); left > 0 && reader.ok; left--) {
@@ -230,7 +230,7 @@ export function decodeRegionEntry(bytes: Uint8Array, where: string): RegionEntry
   }
   const { version } = head;
   const entry = {
-    rangeVersion,
+    epochVersion,
     version,
     timeMs,
     safePoint,
@@ -265,7 +265,7 @@ function decodeHead(
       supported: `${FORMAT}.${KIND_ROWS} to ${FORMAT}.${KIND_MAX}`,
     });
   }
-  const rangeVersion = reader.read();
+  const epochVersion = reader.read();
   const version = reader.read();
   const timeMs = reader.read();
   const safePoint = reader.read();
@@ -281,7 +281,7 @@ function decodeHead(
     );
   }
   if (!reader.ok) throw corruption(reader, where);
-  return { kind, rangeVersion, version, timeMs, safePoint, keepFrom, commands };
+  return { kind, epochVersion, version, timeMs, safePoint, keepFrom, commands };
 }
 
 function corruption(reader: ByteReader, where: string): CorruptionError {

@@ -17,13 +17,13 @@ export function assertAdvances(previous: RegionMeta, next: RegionMeta): void {
   assert(next.peerId === previous.peerId, 'region: a replica keeps its peer id');
   assert(next.applied >= previous.applied, 'region: the applied index only grows');
   assert(next.appliedTerm >= previous.appliedTerm, 'region: the applied term only grows');
-  assert(next.rangeVersion >= previous.rangeVersion, 'region: the epoch version only grows');
-  assert(next.memberVersion >= previous.memberVersion, 'region: the conf version only grows');
+  assert(next.epochVersion >= previous.epochVersion, 'region: the epoch version only grows');
+  assert(next.confVersion >= previous.confVersion, 'region: the conf version only grows');
   assert(next.maxVersion >= previous.maxVersion, 'region: the highest data version only grows');
   assert(next.safePoint >= previous.safePoint, 'region: the safe point only grows');
   assert(next.nowMs >= previous.nowMs, 'region: the region time only grows');
   assert(
-    next.rangeVersion > previous.rangeVersion || isSameRange(previous, next),
+    next.epochVersion > previous.epochVersion || isSameRange(previous, next),
     'region: the range changes only with the epoch version',
   );
 }
@@ -61,7 +61,7 @@ export function assertProposable(region: RegionMeta, entry: RegionEntry, isTxnSt
   if (merge?.kind === 'commit') {
     const target = merge.source.dependsOn;
     const isPrepared =
-      target?.regionId === region.regionId && target.version === region.rangeVersion;
+      target?.regionId === region.regionId && target.version === region.epochVersion;
     assert(isPrepared, 'entry: a merge commits at the epoch version that its source has recorded');
   }
 }

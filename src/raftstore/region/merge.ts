@@ -22,12 +22,12 @@ export type MergeStep =
       readonly regionId: number;
       readonly version: number;
       /** The conf version of the source when its leader proposed the step. */
-      readonly memberVersion: number;
+      readonly confVersion: number;
     }
   | {
       readonly kind: 'commit';
       /** The conf version of the target when its leader proposed the step. */
-      readonly memberVersion: number;
+      readonly confVersion: number;
       /** The metadata of the source on the store of the target's leader. */
       readonly source: RegionMeta;
     }
@@ -44,7 +44,7 @@ export function applyMergeStep(region: RegionMeta, step: MergeStep, index: numbe
   if (step.kind === 'rollback') return withNextEpoch(region);
   // A prepared source ignores every step but a rollback, because its target may be committing the merge.
   if (region.dependsOn !== undefined) return region;
-  const isSameConf = region.memberVersion === step.memberVersion;
+  const isSameConf = region.confVersion === step.confVersion;
   if (step.kind === 'commit') {
     const canCommit = isSameConf && mergeRefusal(step.source, region) === '';
     return canCommit ? committed(region, step.source) : withNextEpoch(region);
@@ -55,7 +55,7 @@ export function applyMergeStep(region: RegionMeta, step: MergeStep, index: numbe
 }
 
 const withNextEpoch = (region: RegionMeta): RegionMeta => {
-  return { ...region, rangeVersion: region.rangeVersion + 1, dependsOn: undefined };
+  return { ...region, epochVersion: region.epochVersion + 1, dependsOn: undefined };
 };
 
 /** Why `source` cannot be merged into `target`, as the end of an error message. Empty if it can. */
@@ -91,7 +91,7 @@ const isAdjacent = ({ end }: RegionMeta, { start }: RegionMeta): boolean =>
 
 function committed(target: RegionMeta, source: RegionMeta): RegionMeta {
   const [low, high] = isAdjacent(source, target) ? [source, target] : [target, source];
-  const version = Math.max(target.rangeVersion, source.rangeVersion) + 1;
+  const version = Math.max(target.epochVersion, source.epochVersion) + 1;
   const { regionId, maxVersion } = source;
   const merged: MergedRegion[] = [
     ...target.merged,
@@ -108,7 +108,7 @@ function committed(target: RegionMeta, source: RegionMeta): RegionMeta {
     ...target,
     start: low.start,
     end: high.end,
-    rangeVersion: version,
+    epochVersion: version,
     // Whatever either region has shown to readers or has garbage collected now binds the merged region.
     maxVersion: Math.max(target.maxVersion, maxVersion),
     nowMs: Math.max(target.nowMs, source.nowMs),
@@ -151,7 +151,7 @@ export function mergeOutcomeIn(
   // the target, and only if its list of sources has not been cut off since then.
   const since =
     region.regionId === source.into
-      ? region.rangeVersion
+      ? region.epochVersion
       : (merged.find(({ regionId }) => regionId === source.into)?.version ?? 0);
   const isLater = region.regionId === source.into ? since > source.version : since > 0;
   if (!isLater) return undefined;

@@ -61,15 +61,22 @@ export interface MergedRegion {
   readonly version: number;
 }
 
-export interface RegionMeta extends UserRange {
+/**
+ * The two counters that order the states of a region, like TiKV's `RegionEpoch`. The published types of requests and statuses call them
+ * `rangeVersion` and `memberVersion`, and so do the client and PD's routes, which are built on those types.
+ */
+export interface RegionEpoch {
+  /** Grows with each split and merge step. 0 means that the region has no range yet. A plain `version` would suggest an MVCC version. */
+  readonly epochVersion: number;
+  /** Grows with each configuration change. */
+  readonly confVersion: number;
+}
+
+export interface RegionMeta extends UserRange, RegionEpoch {
   readonly regionId: number;
   readonly state: RegionState;
   /** The peer id of the replica on this store. */
   readonly peerId: number;
-  /** The epoch version (TiKV's `RegionEpoch.version`). It grows with each split and merge step; 0 means no range yet. */
-  readonly rangeVersion: number;
-  /** The conf version (TiKV's `RegionEpoch.conf_ver`). It grows with each configuration change. */
-  readonly memberVersion: number;
   /** The store ids of all peers, by peer id. In `empty` metadata, the set of ids that this store has persisted for the bootstrap. */
   readonly stores: ReadonlyMap<number, number>;
   /** The addresses of the peers' stores by store id, as far as the leader knew them at the last configuration change. */
@@ -123,8 +130,8 @@ export function encodeRegionMeta(region: RegionMeta): Uint8Array {
   writer.varint(region.peerId);
   writer.optional(region.start);
   writer.optional(region.end);
-  writer.varint(region.rangeVersion);
-  writer.varint(region.memberVersion);
+  writer.varint(region.epochVersion);
+  writer.varint(region.confVersion);
   writer.varint(region.stores.size);
   for (const [peerId, storeId] of region.stores) {
     writer.varint(peerId);
@@ -174,8 +181,8 @@ function writeMerges(to: ByteWriter, { dependsOn: dependency, merged }: RegionMe
 }
 
 function readDependency(reader: ByteReader): RegionDependency | undefined {
-  const tie = { regionId: reader.read(), version: reader.read(), index: reader.read() };
-  return tie.regionId === 0 ? undefined : tie;
+  const dependency = { regionId: reader.read(), version: reader.read(), index: reader.read() };
+  return dependency.regionId === 0 ? undefined : dependency;
 }
 
 export function writeLeaving(to: ByteWriter, leaving: RegionMeta['leaving']): void {
@@ -203,8 +210,8 @@ export function decodeRegionMeta(bytes: Uint8Array, file: string): RegionMeta {
   const peerId = reader.read();
   const start = copyOf(reader.optional());
   const end = copyOf(reader.optional());
-  const rangeVersion = reader.read();
-  const memberVersion = reader.read();
+  const epochVersion = reader.read();
+  const confVersion = reader.read();
   const stores = new Map<number, number>();
   const addresses = new Map<number, string>();
   for (let left = reader.read(); left > 0 && reader.ok; left--) {
@@ -220,8 +227,8 @@ export function decodeRegionMeta(bytes: Uint8Array, file: string): RegionMeta {
     peerId,
     start,
     end,
-    rangeVersion,
-    memberVersion,
+    epochVersion,
+    confVersion,
     stores,
     addresses,
     members,

@@ -25,7 +25,7 @@ export function applySplit(
   split: Split,
 ): { readonly parent: RegionMeta; readonly created: RegionMeta } | undefined {
   const { key, regionId, peers } = split;
-  const rangeVersion = region.rangeVersion + 1;
+  const epochVersion = region.epochVersion + 1;
   const stores = new Map<number, number>();
   const newIds = new Map<number, number>();
   for (const [peerId, storeId] of region.stores) {
@@ -43,8 +43,8 @@ export function applySplit(
     regionId,
     peerId: newIds.get(region.peerId) ?? 0,
     start: key,
-    rangeVersion,
-    memberVersion: FIRST_CONF_VERSION,
+    epochVersion,
+    confVersion: FIRST_CONF_VERSION,
     stores,
     members: new ConfState(idsOf(voters), idsOf(learners)),
     leaving: new Map(),
@@ -60,7 +60,7 @@ export function applySplit(
       -PARENTS_MAX,
     ),
   };
-  return { parent: { ...region, end: key, rangeVersion }, created };
+  return { parent: { ...region, end: key, epochVersion }, created };
 }
 
 /** How many parents the metadata remembers. A read at a snapshot of an older one is refused, and starts again. */

@@ -21,7 +21,7 @@ import type { SnapshotOrigin } from '../snapshot/install.js';
 interface Proof extends SnapshotOrigin {
   /** The region of the snapshot. */
   readonly regionId: number;
-  readonly rangeVersion: number;
+  readonly epochVersion: number;
   /** The files that kept the snapshot from being installed. */
   readonly blockers: readonly QuarantinedFile[];
 }
@@ -39,11 +39,11 @@ export class LossProofs {
 
   /** Records a verified snapshot from a leader. `blockers` are the files that have prevented its installation, if any. */
   add(
-    { regionId, rangeVersion, merged }: RegionMeta,
+    { regionId, epochVersion, merged }: RegionMeta,
     { store, term }: SnapshotOrigin,
     blockers: readonly QuarantinedFile[],
   ): void {
-    const proof = { regionId, store, term, rangeVersion, blockers };
+    const proof = { regionId, store, term, epochVersion, blockers };
     for (const file of this.#salvager.files.values()) {
       const proofs = this.#proofs.get(file) ?? new Map<number, Proof>();
       for (const source of merged) proofs.set(source.regionId, proof);
@@ -77,7 +77,7 @@ export class LossProofs {
     if (proof === undefined) return undefined;
     const term = this.#regions.peers.get(proof.regionId)?.term;
     // A replica that has missed a split can only get a snapshot of a later epoch, whose installation gives up the other keys anyway.
-    if (proof.term !== term || proof.rangeVersion < peer.region.rangeVersion) return undefined;
+    if (proof.term !== term || proof.epochVersion < peer.region.epochVersion) return undefined;
     const handicap = this.#regions.fitness.handicapOf(proof.store, proof.regionId);
     return handicap !== undefined && (handicap & BAD_REPLICA) === 0 ? proof : undefined;
   }

@@ -42,8 +42,8 @@ export function isRepairedBy(
   snapshot: RegionMeta,
 ): boolean {
   const isSameEpoch =
-    snapshot.rangeVersion === region.rangeVersion &&
-    snapshot.memberVersion === region.memberVersion;
+    snapshot.epochVersion === region.epochVersion &&
+    snapshot.confVersion === region.confVersion;
   return (
     db.corruptionIn(region) !== undefined &&
     (isSameEpoch || snapshot.applied > region.applied) &&

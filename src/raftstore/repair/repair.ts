@@ -243,7 +243,7 @@ export class Repair {
     // An installation may have to rewrite a table that waits for its salvage, and would then fail after the whole transfer.
     if ([...db.salvager.files.values()].some(({ unreadable }) => unreadable.length === 0)) return;
     if ((transport.versionOf?.(storeId) ?? REPAIR_PROTOCOL) < REPAIR_PROTOCOL) return;
-    transport.send(storeId, { kind: 'repair', note: { regionId, peerId } });
+    transport.send(storeId, { kind: 'repair', payload: { regionId, peerId } });
   }
 
   /**

@@ -7,13 +7,13 @@ import type { CorruptionError } from '../../base/errors.js';
 import type { SweepLimits } from './sweep-limits.js';
 import type { FileScrub, ScrubFile } from '../../engine/scrub/file-scrub.js';
 import { MAGIC_RAFT } from '../../log/record-log.js';
-import type { RaftLog } from '../../raft/log/raft-log.js';
+import type { RaftLogStore } from '../../raft/log/raft-log-store.js';
 import { Sweep } from './sweep.js';
 
 export interface ScrubberHost {
   readonly env: Pick<Env, 'clock' | 'log'>;
   readonly scrub: FileScrub;
-  readonly log: RaftLog;
+  readonly log: RaftLogStore;
   /** False after the store has failed, when the state of its files is unknown. */
   isRunning(): boolean;
   onCorruption(error: CorruptionError): void;

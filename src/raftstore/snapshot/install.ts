@@ -214,7 +214,7 @@ export class SnapshotInstaller {
 function mergedAway(source: RegionMeta, target: RegionMeta): RegionMeta {
   const dependency = source.dependsOn ?? {
     regionId: target.regionId,
-    version: target.rangeVersion,
+    version: target.epochVersion,
     index: 0,
   };
   return { ...source, state: 'gone', dependsOn: dependency };

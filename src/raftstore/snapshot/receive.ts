@@ -162,22 +162,22 @@ export class SnapshotReceiver {
    * Handles the answer to a pull. The state `gone` means that the sender has abandoned the snapshot, and `waits` that it is still
    * exporting the files. Duplicate and delayed chunks are ignored.
    */
-  receiveChunk(store: number, note: SnapshotChunk): void {
-    const isMeant = (one: Incoming): boolean => one.store === store && one.ticket === note.ticket;
+  receiveChunk(store: number, payload: SnapshotChunk): void {
+    const isMeant = (one: Incoming): boolean => one.store === store && one.ticket === payload.ticket;
     const queued = this.#waiting.find(isMeant);
-    if (queued !== undefined) queued.silentTicks = note.state === 'gone' ? SILENT_TICKS : 0;
+    if (queued !== undefined) queued.silentTicks = payload.state === 'gone' ? SILENT_TICKS : 0;
     const incoming = this.#incoming;
     if (incoming === undefined || incoming.isInstalling || !isMeant(incoming)) return;
-    if (note.state === 'gone') {
+    if (payload.state === 'gone') {
       this.#end();
       return;
     }
-    const isNext = note.file === fileOf(incoming) && note.at === incoming.at;
-    if (note.state === 'waits' || isNext) incoming.silentTicks = 0;
+    const isNext = payload.file === fileOf(incoming) && payload.at === incoming.at;
+    if (payload.state === 'waits' || isNext) incoming.silentTicks = 0;
     // The pulls of the ticks keep the offer alive while old files are being deleted, but their chunks cannot be stored yet.
-    if (note.state === 'waits' || !isNext || this.#directory.isClearing) return;
+    if (payload.state === 'waits' || !isNext || this.#directory.isClearing) return;
     try {
-      this.#writeChunk(incoming, note);
+      this.#writeChunk(incoming, payload);
     } catch (error) {
       this.#abort(error);
     }
@@ -335,8 +335,8 @@ export class SnapshotReceiver {
   #send(incoming: Incoming, at: number, isDone: boolean): void {
     const { ticket, store, region } = incoming;
     const file = fileOf(incoming);
-    const note = { regionId: region.regionId, ticket, file, at, isDone };
-    this.#host.transport.send(store, { kind: 'pull', note });
+    const payload = { regionId: region.regionId, ticket, file, at, isDone };
+    this.#host.transport.send(store, { kind: 'pull', payload });
   }
 }
 

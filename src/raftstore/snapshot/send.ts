@@ -388,8 +388,8 @@ export class SnapshotSender {
       data: EMPTY_BYTES,
     },
   ): void {
-    const note = { regionId, ticket, state, file, at, ...piece };
-    this.#host.transport.send(store, { kind: 'snapshot-chunk', note });
+    const payload = { regionId, ticket, state, file, at, ...piece };
+    this.#host.transport.send(store, { kind: 'snapshot-chunk', payload });
   }
 
   #end(isDone: boolean): void {

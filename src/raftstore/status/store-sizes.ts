@@ -12,7 +12,7 @@ import type { RegionMeta } from '../region/metadata.js';
 const FRESH_MS = 5_000;
 
 interface KnownSize {
-  readonly rangeVersion: number;
+  readonly epochVersion: number;
   readonly bytes: number;
 }
 
@@ -45,14 +45,14 @@ export class StoreSizes {
   }
 
   /** The approximate size of a region's data. */
-  bytesOf({ regionId, rangeVersion, start, end }: RegionMeta): number {
+  bytesOf({ regionId, epochVersion, start, end }: RegionMeta): number {
     // An uninitialized peer has no bounds, and would count all the data of the store.
-    if (rangeVersion === 0) return 0;
+    if (epochVersion === 0) return 0;
     this.#refresh();
     const known = this.#known.get(regionId);
-    if (known?.rangeVersion === rangeVersion) return known.bytes;
+    if (known?.epochVersion === epochVersion) return known.bytes;
     const bytes = Math.round(this.#sizes?.bytesIn(start, end) ?? 0);
-    this.#known.set(regionId, { rangeVersion, bytes });
+    this.#known.set(regionId, { epochVersion, bytes });
     this.#isGuessing ||= this.#sizes?.isGuessing === true;
     return bytes;
   }

@@ -54,7 +54,7 @@ export const FROZEN_PROBLEM =
 /** The initialized peers near some keys. */
 function peersNear(peers: readonly Peer[], near: NearKeys): Peer[] {
   const startOf = ({ region }: Peer): Uint8Array => region.start ?? FIRST_KEY;
-  const initialized = peers.filter(({ region }) => region.rangeVersion > 0);
+  const initialized = peers.filter(({ region }) => region.epochVersion > 0);
   initialized.sort((a, b) => compareArrays(startOf(a), startOf(b)));
   return regionsNear(initialized, startOf, near);
 }
@@ -140,8 +140,8 @@ function regionStatus(peer: Peer, from: StatusHost): Omit<RegionStatus, 'bytes' 
     regionId: region.regionId,
     start: region.start,
     end: region.end,
-    rangeVersion: region.rangeVersion,
-    memberVersion: region.memberVersion,
+    rangeVersion: region.epochVersion,
+    memberVersion: region.confVersion,
     members: membersOf(region),
     peerId: region.peerId,
     role: roleOf(peer),

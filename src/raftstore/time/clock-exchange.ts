@@ -88,18 +88,18 @@ export class ClockExchange {
     // The other nodes learn of a step at once, so that a correction of all clocks is followed promptly.
     if (Math.abs(wallMs - nowMs - this.#baseMs) > SKEW_MS_MAX) this.#sentMs.clear();
     this.#baseMs = wallMs - nowMs;
-    const note = { wallMs: Math.max(0, Math.floor(wallMs)), offsetMs: this.#clocks.offsetMs };
+    const payload = { wallMs: Math.max(0, Math.floor(wallMs)), offsetMs: this.#clocks.offsetMs };
     for (const storeId of book.others) {
       if (!transport.isConnected(storeId)) this.#sentMs.delete(storeId);
       else if (nowMs - (this.#sentMs.get(storeId) ?? -SEND_MS) >= SEND_MS) {
         this.#sentMs.set(storeId, nowMs);
         const isOlder = (transport.versionOf?.(storeId) ?? VERSION_OF_CLOCKS) < VERSION_OF_CLOCKS;
         if (isOlder) this.#clocks.record(storeId, undefined);
-        else transport.send(storeId, { kind: 'clock', note });
+        else transport.send(storeId, { kind: 'clock', payload });
       }
     }
     // A failed write is repeated at the next tick; the store reports a failing disk elsewhere.
-    if (note.offsetMs > this.#storedOffsetMs) this.#storeOffset().catch(() => undefined);
+    if (payload.offsetMs > this.#storedOffsetMs) this.#storeOffset().catch(() => undefined);
     if (nowMs - this.#checkedMs >= CHECK_MS) this.#check(nowMs);
   }
 

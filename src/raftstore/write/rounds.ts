@@ -6,7 +6,7 @@
  * start the next round together as soon as one region has committed its part of the current one.
  *
  * Waiting pays only while a round consists of computation and syncs, which are serial anyway. A region whose followers or PD are further
- * away takes no part. write-queue.ts exempts full batches, and the requests that `mayWaitForRound` rejects.
+ * away takes no part. region-write-queue.ts exempts full batches, and the requests that `mayWaitForRound` rejects.
  */
 import type { Env } from '../../base/env.js';
 import type { Transport } from '../../rpc/services.js';

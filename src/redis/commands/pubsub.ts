@@ -8,7 +8,7 @@ import { helpSubcommand, type Subcommands, subcommand } from './arguments.js';
 import { ALL_ARGUMENTS, NO_KEYS } from './command-specs.js';
 import { scriptableCommand, sessionCommand } from './session-command.js';
 
-type Question = (asker: CommandCaller, args: readonly Buffer[]) => Reply;
+type Query = (asker: CommandCaller, args: readonly Buffer[]) => Reply;
 type Run = (client: Client, args: readonly Buffer[]) => Reply;
 
 /** Returns the client's subscription count for a reply. Shard channels are counted separately. */
@@ -56,7 +56,7 @@ function pairOf(prefix: string, kind: TopicKind): SessionCommand[] {
   ].map((command) => ({ ...command, keys: kind === 'shard' ? ALL_ARGUMENTS : NO_KEYS }));
 }
 
-function listChannels(kind: TopicKind): Question {
+function listChannels(kind: TopicKind): Query {
   return ({ server }, args) => {
     if (args.length > 3) return tooManyArguments('PUBSUB', args);
     const pattern = args[2];
@@ -68,12 +68,12 @@ function listChannels(kind: TopicKind): Question {
   };
 }
 
-function countSubscribers(isShard: boolean): Question {
+function countSubscribers(isShard: boolean): Query {
   return ({ server }, args) =>
     args.slice(2).flatMap((channel) => [channel, server.broker.countHere({ channel, isShard })]);
 }
 
-const SUBCOMMANDS: Subcommands<Question> = {
+const SUBCOMMANDS: Subcommands<Query> = {
   CHANNELS: [-2, listChannels('channel')],
   NUMPAT: [2, ({ server }) => server.broker.channels.topics('pattern').size],
   NUMSUB: [-2, countSubscribers(false)],
@@ -88,20 +88,20 @@ const SUBCOMMANDS: Subcommands<Question> = {
   ]),
 };
 
-const askHere: Question = (asker, args) => subcommand('pubsub', SUBCOMMANDS, args)(asker, args);
+const queryHere: Query = (asker, args) => subcommand('pubsub', SUBCOMMANDS, args)(asker, args);
 
 /**
  * Counts subscribers on all gateways, because programs use the count to wait for one answer per subscriber. A script cannot wait
  * for other gateways, so it gets the local count.
  */
-function askEverywhere(client: Client, args: readonly Buffer[]): Reply | Promise<Reply> {
+function queryEverywhere(client: Client, args: readonly Buffer[]): Reply | Promise<Reply> {
   const word = shown(args[1], 16).toUpperCase();
   const isShard = word === 'SHARDNUMSUB';
-  if (!isShard && word !== 'NUMSUB') return askHere(client, args);
+  if (!isShard && word !== 'NUMSUB') return queryHere(client, args);
   const names = args.slice(2).map((name) => ({ channel: Buffer.from(name), isShard }));
   const replyOf = (counts: number[]): Reply =>
     names.flatMap(({ channel }, i) => [channel, counts[i] ?? 0]);
-  return client.server.broker.countEverywhere(names)?.then(replyOf) ?? askHere(client, args);
+  return client.server.broker.countEverywhere(names)?.then(replyOf) ?? queryHere(client, args);
 }
 
 function monitor(client: Client): Reply {
@@ -116,6 +116,6 @@ export const PUBSUB_COMMANDS: readonly SessionCommand[] = [
   ...pairOf('', 'channel'),
   ...pairOf('p', 'pattern'),
   ...pairOf('s', 'shard'),
-  { ...scriptableCommand('pubsub', -2, [], askHere), subcommands: SUBCOMMANDS, run: askEverywhere },
+  { ...scriptableCommand('pubsub', -2, [], queryHere), subcommands: SUBCOMMANDS, run: queryEverywhere },
   sessionCommand('monitor', 1, ['admin', 'noscript', 'loading', 'stale'], monitor),
 ];

@@ -6,6 +6,7 @@
  * rows, with only its version here.
  */
 import type { Clock } from '../../base/env.js';
+import { SerialQueue } from '../../base/serial-queue.js';
 import type { ClusterLink } from './cluster-link.js';
 
 /** `readMs` is the monotonic time at which the read of the value began. */
@@ -20,8 +21,7 @@ export class SharedState {
   readonly #clock: Clock;
   readonly #listeners = new Map<string, Listener>();
   readonly #values = new Map<string, Uint8Array>();
-  /** Settles when the last read that was started or queued has ended. It never rejects. */
-  #last: Promise<unknown> = Promise.resolve();
+  readonly #reads = new SerialQueue();
   /** The read that starts when the running one has ended. */
   #queued: Promise<boolean> | undefined;
 
@@ -47,10 +47,7 @@ export class SharedState {
 
   /** Brings the copies up to date with all writes before this call. Resolves to false if the cluster does not answer. */
   refresh(): Promise<boolean> {
-    if (this.#queued === undefined) {
-      this.#queued = this.#last.then(() => this.#read());
-      this.#last = this.#queued.catch(() => undefined);
-    }
+    this.#queued ??= this.#reads.run(() => this.#read());
     return this.#queued;
   }
 

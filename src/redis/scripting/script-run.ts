@@ -89,7 +89,7 @@ export class ScriptRun implements ScriptCalls {
     const reply: Reply = isDenied
       ? new RedisError(`ERR ACL failure in script: ${refusal.explanation}`)
       : (refusal ?? this.#execute(entry as Entry, args));
-    if (!this.#isNews()) return reply;
+    if (!this.#isUnreported()) return reply;
     if (isDenied) this.#keyspace.caller?.onScriptDenied(refusal);
     this.#count(entry, reply, refusal !== undefined);
     return reply;
@@ -105,7 +105,7 @@ export class ScriptRun implements ScriptCalls {
   }
 
   log(level: LogLevel, message: string): void {
-    if (++this.#logLines > LOG_LINES_MAX || !this.#isNews()) return;
+    if (++this.#logLines > LOG_LINES_MAX || !this.#isUnreported()) return;
     this.#host.log.write(level, 'redis_script_log', { sha: this.#invocation.script.sha, message });
   }
 
@@ -190,7 +190,7 @@ export class ScriptRun implements ScriptCalls {
   }
 
   /** True if no earlier run of this invocation got this far, so that the command or log line has not been reported yet. */
-  #isNews(): boolean {
+  #isUnreported(): boolean {
     if (++this.#reports <= this.#invocation.reported) return false;
     this.#invocation.reported = this.#reports;
     return true;

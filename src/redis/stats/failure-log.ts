@@ -6,7 +6,7 @@ import type { Clock, Log } from '../../base/env.js';
 
 const INTERVAL_MS = 1000;
 
-interface Told {
+interface LastLine {
   atMs: number;
   /** The number of failures that were suppressed since the last line. */
   others: number;
@@ -16,7 +16,7 @@ export class FailureLog {
   readonly #clock: Clock;
   readonly #log: Log;
   /** The last log line for each error code. There are few codes, so the map stays small. */
-  readonly #told = new Map<string, Told>();
+  readonly #lastLines = new Map<string, LastLine>();
 
   constructor(clock: Clock, log: Log) {
     this.#clock = clock;
@@ -25,13 +25,13 @@ export class FailureLog {
 
   add(code: string, message: string): void {
     const nowMs = this.#clock.monotonicMs();
-    const told = this.#told.get(code);
-    if (told !== undefined && nowMs - told.atMs < INTERVAL_MS) {
-      told.others++;
+    const last = this.#lastLines.get(code);
+    if (last !== undefined && nowMs - last.atMs < INTERVAL_MS) {
+      last.others++;
       return;
     }
-    const others = told?.others ?? 0;
-    this.#told.set(code, { atMs: nowMs, others: 0 });
+    const others = last?.others ?? 0;
+    this.#lastLines.set(code, { atMs: nowMs, others: 0 });
     this.#log.write('warn', 'redis_command_failed', {
       code,
       message,

@@ -74,7 +74,7 @@ export class Tracking {
     this.#host = host;
     this.#clockOffsetMs = host.clock.nowMs() - host.clock.monotonicMs();
     this.keys = new TrackedKeys(host.clock, host.config.memory.heapBytes, (tracker, name) =>
-      this.#tell(tracker, keyName(name)),
+      this.#notify(tracker, keyName(name)),
     );
   }
 
@@ -133,7 +133,7 @@ export class Tracking {
     const spared = caller?.isNoLoop === true ? caller : undefined;
     for (const [name, wasRead] of writes) {
       if (spared !== undefined) this.keys.remove(name, spared);
-      else if (wasRead && caller !== undefined) this.#tell(caller, keyName(name));
+      else if (wasRead && caller !== undefined) this.#notify(caller, keyName(name));
       this.keys.invalidate(name);
       if (this.#host.backend.relay === undefined) this.#broadcast(name, spared);
     }
@@ -142,7 +142,7 @@ export class Tracking {
   #applyReads({ reads }: Accesses, reader: Tracker, seq: number): void {
     for (const [name, { seen, ttlMs }] of reads) {
       const isStale = this.#recent.mayBeStale(Buffer.from(name, 'latin1'), seq, seen);
-      if (isStale) this.#tell(reader, keyName(name));
+      if (isStale) this.#notify(reader, keyName(name));
       else this.keys.add(name, reader, seen, ttlMs);
     }
     this.keys.trim(this.#host.config.trackedKeysMax);
@@ -155,7 +155,7 @@ export class Tracking {
 
   /** Called once the reply is queued. Repeats the invalidations that overtook it. */
   onUnblocked(tracker: Tracker): void {
-    for (const [name, isOvertaken] of tracker.awaited) if (isOvertaken) this.#tell(tracker, name);
+    for (const [name, isOvertaken] of tracker.awaited) if (isOvertaken) this.#notify(tracker, name);
     tracker.awaited.clear();
   }
 
@@ -195,19 +195,19 @@ export class Tracking {
     const name = keyName(rowName);
     for (const tracker of this.#listeners) {
       const isWanted = tracker.prefixes.some((prefix) => name.startsWith(prefix));
-      if (isWanted && tracker !== spared) this.#tell(tracker, name);
+      if (isWanted && tracker !== spared) this.#notify(tracker, name);
     }
   }
 
   #invalidateAll(): void {
     for (const tracker of this.trackers) {
       this.keys.removeReader(tracker);
-      this.#tell(tracker, null);
+      this.#notify(tracker, null);
     }
   }
 
   /** Sends later, because the reply of the running command must go first. */
-  #tell(tracker: Tracker, name: string | null): void {
+  #notify(tracker: Tracker, name: string | null): void {
     if (this.#unsent.size === 0) runSoon(() => this.#send());
     const names = this.#unsent.get(tracker);
     if (name === null || names === null) this.#unsent.set(tracker, null);

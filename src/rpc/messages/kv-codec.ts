@@ -51,7 +51,7 @@ export function writeKvCall(writer: FrameWriter, call: KvCall): void {
       writer.u8(call.withVersions === true ? CALL_GET_VERSIONS : CALL_GET);
       writer.u8(call.family);
       writer.varint(call.bytesMax);
-      writeOptionalMoment(writer, call.at);
+      writeOptionalSnapshot(writer, call.at);
       writer.varint(call.keys.length);
       for (const key of call.keys) writer.sized(key);
       return;
@@ -62,7 +62,7 @@ export function writeKvCall(writer: FrameWriter, call: KvCall): void {
       writer.bool(call.isKeysOnly);
       writer.varint(call.rowsMax);
       writer.varint(call.bytesMax);
-      writeOptionalMoment(writer, call.at);
+      writeOptionalSnapshot(writer, call.at);
       return;
     case 'estimate':
       writer.u8(CALL_ESTIMATE);
@@ -348,7 +348,7 @@ export function writeSnapshot(writer: ByteWriter, at: ReadSnapshot): void {
   writer.varint(at.regionId);
 }
 
-function writeOptionalMoment(writer: FrameWriter, at: ReadSnapshot | undefined): void {
+function writeOptionalSnapshot(writer: FrameWriter, at: ReadSnapshot | undefined): void {
   writer.bool(at !== undefined);
   if (at !== undefined) writeSnapshot(writer, at);
 }

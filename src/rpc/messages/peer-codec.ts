@@ -53,45 +53,45 @@ export function writePeerMessage(writer: FrameWriter, message: PeerMessage): voi
       writeEnvelope(writer, message.envelope);
       return;
     case 'first-start':
-      writeFirstStart(writer, message.note);
+      writeFirstStart(writer, message.payload);
       return;
     case 'pull':
-      writePull(writer, message.note);
+      writePull(writer, message.payload);
       return;
     case 'snapshot-chunk':
-      writePiece(writer, message.note);
+      writePiece(writer, message.payload);
       return;
     case 'removal':
-      writeRemoval(writer, message.note);
+      writeRemoval(writer, message.payload);
       return;
     case 'repair':
       writer.begin(KIND_REPAIR);
-      writer.varint(message.note.regionId);
-      writer.varint(message.note.peerId);
+      writer.varint(message.payload.regionId);
+      writer.varint(message.payload.peerId);
       writer.end();
       return;
     case 'hibernate':
       writer.begin(KIND_HIBERNATE);
-      writer.varint(message.note.regionId);
-      writer.varint(message.note.term);
-      writer.varint(message.note.index);
-      if (message.note.floor !== undefined) writer.varint(message.note.floor);
+      writer.varint(message.payload.regionId);
+      writer.varint(message.payload.term);
+      writer.varint(message.payload.index);
+      if (message.payload.floor !== undefined) writer.varint(message.payload.floor);
       writer.end();
       return;
     case 'identity':
-      writeIdentity(writer, message.note);
+      writeIdentity(writer, message.payload);
       return;
     case 'fitness':
-      writeFitness(writer, message.note);
+      writeFitness(writer, message.payload);
       return;
     case 'clock':
       writer.begin(KIND_CLOCK);
-      writer.varint(message.note.wallMs);
-      writer.varint(message.note.offsetMs);
+      writer.varint(message.payload.wallMs);
+      writer.varint(message.payload.offsetMs);
       writer.end();
       return;
     case 'merge':
-      writeMerge(writer, message.note);
+      writeMerge(writer, message.payload);
   }
 }
 
@@ -109,7 +109,7 @@ export function readPeerMessage(kind: number, reader: FieldReader): PeerMessage 
     case KIND_REMOVAL:
       return readRemoval(reader);
     case KIND_REPAIR:
-      return { kind: 'repair', note: { regionId: reader.read(), peerId: reader.read() } };
+      return { kind: 'repair', payload: { regionId: reader.read(), peerId: reader.read() } };
     case KIND_MERGE:
       return readMerge(reader);
     case KIND_IDENTITY:
@@ -117,36 +117,36 @@ export function readPeerMessage(kind: number, reader: FieldReader): PeerMessage 
     case KIND_FITNESS:
       return readFitness(reader);
     case KIND_CLOCK:
-      return { kind: 'clock', note: { wallMs: reader.read(), offsetMs: reader.read() } };
+      return { kind: 'clock', payload: { wallMs: reader.read(), offsetMs: reader.read() } };
     case KIND_HIBERNATE: {
       const [regionId, term, index] = [reader.read(), reader.read(), reader.read()];
-      const note = { regionId, term, index };
-      return { kind: 'hibernate', note: reader.isDone ? note : { ...note, floor: reader.read() } };
+      const payload = { regionId, term, index };
+      return { kind: 'hibernate', payload: reader.isDone ? payload : { ...payload, floor: reader.read() } };
     }
     default:
       return undefined;
   }
 }
 
-function writeIdentity(writer: FrameWriter, note: IdentityMessage): void {
+function writeIdentity(writer: FrameWriter, payload: IdentityMessage): void {
   writer.begin(KIND_IDENTITY);
-  for (const number of [note.regionId, note.from, note.to, note.identity]) writer.varint(number);
-  writer.bool(note.isDecided);
+  for (const number of [payload.regionId, payload.from, payload.to, payload.identity]) writer.varint(number);
+  writer.bool(payload.isDecided);
   writer.end();
 }
 
 function readIdentity(reader: FieldReader): PeerMessage {
   const [regionId, from, to] = [reader.read(), reader.read(), reader.read()];
-  const note = { regionId, from, to, identity: reader.read(), isDecided: reader.bool() };
-  return { kind: 'identity', note };
+  const payload = { regionId, from, to, identity: reader.read(), isDecided: reader.bool() };
+  return { kind: 'identity', payload };
 }
 
-function writeFitness(writer: FrameWriter, note: FitnessMessage): void {
+function writeFitness(writer: FrameWriter, payload: FitnessMessage): void {
   writer.begin(KIND_FITNESS);
-  writer.varint(note.handicap);
-  writer.varint(note.syncUs);
-  writer.varint(note.spareBytes === Infinity ? 0 : note.spareBytes + 1);
-  writeIds(writer, note.unfitRegions);
+  writer.varint(payload.handicap);
+  writer.varint(payload.syncUs);
+  writer.varint(payload.spareBytes === Infinity ? 0 : payload.spareBytes + 1);
+  writeIds(writer, payload.unfitRegions);
   writer.end();
 }
 
@@ -155,27 +155,27 @@ function readFitness(reader: FieldReader): PeerMessage {
   const unfitRegions = reader.list((from) => from.read());
   if (unfitRegions.length > UNFIT_REGIONS_MAX) reader.ok = false;
   const spareBytes = spare === 0 ? Infinity : spare - 1;
-  return { kind: 'fitness', note: { handicap, syncUs, spareBytes, unfitRegions } };
+  return { kind: 'fitness', payload: { handicap, syncUs, spareBytes, unfitRegions } };
 }
 
-function writeRemoval(writer: FrameWriter, note: RemovalMessage): void {
+function writeRemoval(writer: FrameWriter, payload: RemovalMessage): void {
   writer.begin(KIND_REMOVAL);
-  writer.varint(note.regionId);
-  writer.varint(note.peerId);
-  writer.varint(note.memberVersion);
-  writer.bool(note.isRemoved);
+  writer.varint(payload.regionId);
+  writer.varint(payload.peerId);
+  writer.varint(payload.confVersion);
+  writer.bool(payload.isRemoved);
   writer.end();
 }
 
 function readRemoval(reader: FieldReader): PeerMessage {
-  const [regionId, peerId, memberVersion] = [reader.read(), reader.read(), reader.read()];
-  return { kind: 'removal', note: { regionId, peerId, memberVersion, isRemoved: reader.bool() } };
+  const [regionId, peerId, confVersion] = [reader.read(), reader.read(), reader.read()];
+  return { kind: 'removal', payload: { regionId, peerId, confVersion, isRemoved: reader.bool() } };
 }
 
-function writeMerge(writer: FrameWriter, note: MergeMessage): void {
+function writeMerge(writer: FrameWriter, payload: MergeMessage): void {
   writer.begin(KIND_MERGE);
-  for (const number of [note.regionId, note.into, note.version, note.index]) writer.varint(number);
-  writer.u8(MERGE_STATES.indexOf(note.state));
+  for (const number of [payload.regionId, payload.into, payload.version, payload.index]) writer.varint(number);
+  writer.u8(MERGE_STATES.indexOf(payload.state));
   writer.end();
 }
 
@@ -188,35 +188,35 @@ function readMerge(reader: FieldReader): PeerMessage {
   ];
   return {
     kind: 'merge',
-    note: { regionId, into, version, index, state: reader.oneOf(MERGE_STATES) },
+    payload: { regionId, into, version, index, state: reader.oneOf(MERGE_STATES) },
   };
 }
 
-function writePull(writer: FrameWriter, note: SnapshotPull): void {
+function writePull(writer: FrameWriter, payload: SnapshotPull): void {
   writer.begin(KIND_PULL);
-  writer.varint(note.regionId);
-  writer.varint(note.ticket);
-  writer.varint(note.file);
-  writer.varint(note.at);
-  writer.bool(note.isDone);
+  writer.varint(payload.regionId);
+  writer.varint(payload.ticket);
+  writer.varint(payload.file);
+  writer.varint(payload.at);
+  writer.bool(payload.isDone);
   writer.end();
 }
 
 function readPull(reader: FieldReader): PeerMessage {
   const [regionId, ticket, file, at] = [reader.read(), reader.read(), reader.read(), reader.read()];
-  return { kind: 'pull', note: { regionId, ticket, file, at, isDone: reader.bool() } };
+  return { kind: 'pull', payload: { regionId, ticket, file, at, isDone: reader.bool() } };
 }
 
-function writePiece(writer: FrameWriter, note: SnapshotChunk): void {
+function writePiece(writer: FrameWriter, payload: SnapshotChunk): void {
   writer.begin(KIND_PIECE);
-  writer.varint(note.regionId);
-  writer.varint(note.ticket);
-  writer.u8(PIECE_STATES.indexOf(note.state));
-  writer.varint(note.files);
-  writer.varint(note.file);
-  writer.varint(note.fileBytes);
-  writer.varint(note.at);
-  writer.sized(note.data);
+  writer.varint(payload.regionId);
+  writer.varint(payload.ticket);
+  writer.u8(PIECE_STATES.indexOf(payload.state));
+  writer.varint(payload.files);
+  writer.varint(payload.file);
+  writer.varint(payload.fileBytes);
+  writer.varint(payload.at);
+  writer.sized(payload.data);
   writer.end();
 }
 
@@ -228,7 +228,7 @@ function readPiece(reader: FieldReader): PeerMessage {
   const data = reader.sized();
   return {
     kind: 'snapshot-chunk',
-    note: { regionId, ticket, state, files, file, fileBytes, at, data },
+    payload: { regionId, ticket, state, files, file, fileBytes, at, data },
   };
 }
 
@@ -237,8 +237,8 @@ function writeEnvelope(writer: FrameWriter, envelope: RaftEnvelope): void {
   const { entries, snapshot } = message;
   writer.begin(KIND_RAFT);
   writer.varint(envelope.regionId);
-  writer.varint(envelope.rangeVersion);
-  writer.varint(envelope.memberVersion);
+  writer.varint(envelope.epochVersion);
+  writer.varint(envelope.confVersion);
   writer.varint(message.to);
   writer.varint(message.from);
   writer.u8(message.type);
@@ -277,16 +277,16 @@ function writeIds(writer: FrameWriter, ids: readonly number[]): void {
   for (const id of ids) writer.varint(id);
 }
 
-function writeFirstStart(writer: FrameWriter, note: BootstrapMessage): void {
+function writeFirstStart(writer: FrameWriter, payload: BootstrapMessage): void {
   writer.begin(KIND_FIRST_START);
-  writer.varint(note.regionId);
-  writer.varint(note.storeId);
-  writer.varint(note.peerId);
-  writer.bool(note.isStarted);
-  writer.bool(note.kept !== undefined);
-  if (note.kept !== undefined) {
-    writer.varint(note.kept.size);
-    for (const [storeId, peerId] of note.kept) {
+  writer.varint(payload.regionId);
+  writer.varint(payload.storeId);
+  writer.varint(payload.peerId);
+  writer.bool(payload.isStarted);
+  writer.bool(payload.kept !== undefined);
+  if (payload.kept !== undefined) {
+    writer.varint(payload.kept.size);
+    for (const [storeId, peerId] of payload.kept) {
       writer.varint(storeId);
       writer.varint(peerId);
     }
@@ -295,7 +295,7 @@ function writeFirstStart(writer: FrameWriter, note: BootstrapMessage): void {
 }
 
 function readEnvelope(reader: FieldReader): PeerMessage {
-  const [regionId, rangeVersion, memberVersion] = [reader.read(), reader.read(), reader.read()];
+  const [regionId, epochVersion, confVersion] = [reader.read(), reader.read(), reader.read()];
   const to = reader.read();
   const from = reader.read();
   const type = reader.u8();
@@ -313,7 +313,7 @@ function readEnvelope(reader: FieldReader): PeerMessage {
   message.context = reader.sized();
   message.entries = readEntries(reader);
   if ((flags & FLAG_SNAPSHOT) !== 0) message.snapshot = readSnapshot(reader);
-  return { kind: 'raft', envelope: { regionId, rangeVersion, memberVersion, message } };
+  return { kind: 'raft', envelope: { regionId, epochVersion, confVersion, message } };
 }
 
 function readEntries(reader: FieldReader): readonly Entry[] {
@@ -343,5 +343,5 @@ function readFirstStart(reader: FieldReader): PeerMessage {
   const kept = reader.bool()
     ? new Map(reader.list((from) => [from.read(), from.read()] as const))
     : undefined;
-  return { kind: 'first-start', note: { regionId, storeId, peerId, isStarted, kept } };
+  return { kind: 'first-start', payload: { regionId, storeId, peerId, isStarted, kept } };
 }

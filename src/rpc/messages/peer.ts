@@ -1,14 +1,14 @@
 /**
- * The one-way messages between stores. peer-codec.ts encodes them. The two parts of a region's epoch are `rangeVersion` (TiKV's
- * `version`, raised by splits and merges) and `memberVersion` (TiKV's `conf_ver`, raised by configuration changes).
+ * The one-way messages between stores. peer-codec.ts encodes them. The two parts of a region's epoch are `epochVersion` (TiKV's
+ * `version`, raised by splits and merges) and `confVersion` (TiKV's `conf_ver`, raised by configuration changes).
  */
 import type { Message } from '../../raft/core/index.js';
 
 /** A Raft message with its region and the sender's epoch. The receiver drops a message that is addressed to another peer id. */
 export interface RaftEnvelope {
   readonly regionId: number;
-  readonly rangeVersion: number;
-  readonly memberVersion: number;
+  readonly epochVersion: number;
+  readonly confVersion: number;
   /** `from` and `to` are peer ids. */
   readonly message: Message;
 }
@@ -33,7 +33,7 @@ export interface RemovalMessage {
   /** The peer that may have been removed. */
   readonly peerId: number;
   /** The configuration version that the sender has applied. */
-  readonly memberVersion: number;
+  readonly confVersion: number;
   /** False in the request and true in the reply. A peer that is still a member gets no reply. */
   readonly isRemoved: boolean;
 }
@@ -148,16 +148,16 @@ export interface RepairMessage {
   readonly peerId: number;
 }
 
-/** A one-way message between stores. It may be lost. `note` is the payload; its type documents the kind. */
+/** A one-way message between stores. It may be lost. The type of its payload documents each kind. */
 export type PeerMessage =
   | { readonly kind: 'raft'; readonly envelope: RaftEnvelope }
-  | { readonly kind: 'first-start'; readonly note: BootstrapMessage }
-  | { readonly kind: 'removal'; readonly note: RemovalMessage }
-  | { readonly kind: 'merge'; readonly note: MergeMessage }
-  | { readonly kind: 'hibernate'; readonly note: HibernateMessage }
-  | { readonly kind: 'identity'; readonly note: IdentityMessage }
-  | { readonly kind: 'clock'; readonly note: ClockMessage }
-  | { readonly kind: 'fitness'; readonly note: FitnessMessage }
-  | { readonly kind: 'repair'; readonly note: RepairMessage }
-  | { readonly kind: 'pull'; readonly note: SnapshotPull }
-  | { readonly kind: 'snapshot-chunk'; readonly note: SnapshotChunk };
+  | { readonly kind: 'first-start'; readonly payload: BootstrapMessage }
+  | { readonly kind: 'removal'; readonly payload: RemovalMessage }
+  | { readonly kind: 'merge'; readonly payload: MergeMessage }
+  | { readonly kind: 'hibernate'; readonly payload: HibernateMessage }
+  | { readonly kind: 'identity'; readonly payload: IdentityMessage }
+  | { readonly kind: 'clock'; readonly payload: ClockMessage }
+  | { readonly kind: 'fitness'; readonly payload: FitnessMessage }
+  | { readonly kind: 'repair'; readonly payload: RepairMessage }
+  | { readonly kind: 'pull'; readonly payload: SnapshotPull }
+  | { readonly kind: 'snapshot-chunk'; readonly payload: SnapshotChunk };

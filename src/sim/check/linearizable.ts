@@ -29,7 +29,7 @@ export type Verdict<Call> =
   /** No valid order includes `stuck`, the earliest-ending call that the longest valid order leaves out. */
   | { readonly kind: 'not linearizable'; readonly stuck: Operation<Call>; readonly state: string };
 
-export const SEARCH_STEPS_MAX = 500_000;
+const SEARCH_STEPS_MAX = 500_000;
 
 /** A frame of the search stack. It records where the search resumes after backtracking. */
 interface Taken {

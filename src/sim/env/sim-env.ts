@@ -2,8 +2,8 @@
 import { unreachable } from '../../base/assert.js';
 import type { Clock, Env, Host, Log, LogFields, LogLevel, Memory } from '../../base/env.js';
 import { Prng } from '../../base/prng.js';
-import { InlineExecutor, RUN_AT_ONCE } from './inline-executor.js';
-import type { StepPolicy } from './inline-executor.js';
+import { SimExecutor, RUN_AT_ONCE } from './sim-executor.js';
+import type { StepPolicy } from './sim-executor.js';
 import { NodeAsyncContext } from '../../env/node-async-context.js';
 import type { StartJob } from '../../env/workers/job-channel.js';
 import { MemFs } from './mem-fs.js';
@@ -37,7 +37,7 @@ export class RecordingLog implements Log {
 }
 
 /** Prepares memory after a delay and fills it with garbage, so that code which uses the memory too early loses its data. */
-export class SimMemory implements Memory {
+class SimMemory implements Memory {
   prepared = 0;
   readonly #clock: Pick<Clock, 'nextTurn'>;
 
@@ -59,7 +59,7 @@ export interface SimEnv extends Env {
   readonly clock: SimClock;
   readonly random: Prng;
   readonly fs: MemFs;
-  readonly executor: InlineExecutor;
+  readonly executor: SimExecutor;
   readonly log: RecordingLog;
   readonly memory: SimMemory;
 }
@@ -82,7 +82,7 @@ export function createSimEnv(seed: number, fs?: MemFs, options: SimEnvOptions = 
   const disk = fs ?? new MemFs({ seed, nowMs: () => clock.nowMs() });
   const log = new RecordingLog(() => clock.nowMs());
   const simulatedSecrets = secretsOf(seed, disk);
-  const executor = new InlineExecutor(
+  const executor = new SimExecutor(
     options.startJob ?? noJobs,
     { clock, fs: disk, log, simulatedSecrets },
     options.policy ?? RUN_AT_ONCE,

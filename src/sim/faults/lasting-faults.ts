@@ -92,7 +92,7 @@ const readAndDelete: Round = async (client, keys, value) => {
   }
 };
 
-export const LASTING_FAULTS: readonly LastingFault[] = [
+const LASTING_FAULTS: readonly LastingFault[] = [
   { name: 'is dead', kind: 'kill', strike: ({ victim }) => victim.machine.die({ kind: 'kill' }) },
   {
     name: 'has no power',

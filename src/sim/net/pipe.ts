@@ -87,11 +87,6 @@ export class Pipe {
     return this.#waitingBytes;
   }
 
-  /** True if bytes have arrived that the program has not read. */
-  get hasUnread(): boolean {
-    return this.#arrived.length > 0;
-  }
-
   /**
    * Returns false if the writer should wait for `onRoom`. The bytes are copied only when the simulated kernel takes them, after
    * this event at the earliest.

@@ -7,7 +7,7 @@ import { startJob } from '../../engine/jobs.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM, locksOf } from '../../engine/key.js';
 import { openClusterDb } from '../../engine/region/cluster-db.js';
 import { ENTRY_NORMAL } from '../../raft/core/index.js';
-import { RaftLog } from '../../raft/log/raft-log.js';
+import { RaftLogStore } from '../../raft/log/raft-log-store.js';
 import { decodeRegionEntry } from '../../raftstore/region/entry.js';
 import type { MemFs } from '../env/mem-fs.js';
 import { createSimEnv } from '../env/sim-env.js';
@@ -52,7 +52,7 @@ export async function readWrites(image: MemFs): Promise<DiskWrites> {
       ({ family, key }) => family !== FAMILY_SYSTEM && regions.some((one) => containsKey(one, key)),
     )
     .map(writeOf);
-  const raftLog = await RaftLog.open(unlockWorkdir(env, WORKDIR), WORKDIR, undefined);
+  const raftLog = await RaftLogStore.open(unlockWorkdir(env, WORKDIR), WORKDIR, undefined);
   const logged = regions.flatMap(({ regionId, applied: index }) => {
     const log = raftLog.region(regionId);
     const isAhead = index >= log.offset && index < log.lastIndex();

@@ -2,13 +2,13 @@
 import { importKey } from '../../base/crypto/secret-key.js';
 import type { Env } from '../../base/env.js';
 import { KEY_NAME } from '../../base/files/marker-names.js';
-import type { UserKeys } from '../../base/key-types.js';
+import type { UserKeys } from '../../base/encryption-keys/key-types.js';
 import type { Prng } from '../../base/prng.js';
 import type { MemFs } from '../env/mem-fs.js';
 
 export const SIM_KEY = Uint8Array.from({ length: 32 }, (_, i) => 255 - i);
 
-export const simKeys = (): UserKeys => ({ encryptionKey: [importKey(SIM_KEY)] });
+const simKeys = (): UserKeys => ({ encryptionKey: [importKey(SIM_KEY)] });
 
 /** The padding of simulated values, and the magic numbers of all files but the manifest, whose magic is also that of the label. */
 const MARKERS = ['.'.repeat(12), 'NoKV-WAL', 'NoKV-RFT', 'NoKV-SST', 'NOKVVLG1'];

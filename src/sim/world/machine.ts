@@ -6,7 +6,7 @@
 import { unreachable } from '../../base/assert.js';
 import type { Env, Log, LogFields, LogLevel } from '../../base/env.js';
 import type { Prng } from '../../base/prng.js';
-import { InlineExecutor, randomSteps } from '../env/inline-executor.js';
+import { SimExecutor, randomSteps } from '../env/sim-executor.js';
 import { INLINE_HASHES } from '../../env/node-hashes.js';
 import type { StartJob } from '../../env/workers/job-channel.js';
 import { type CrashPolicy, KEEP_UNSYNCED } from '../env/mem-crash.js';
@@ -40,7 +40,7 @@ export type Death =
 
 interface Running {
   readonly process: SimProcess;
-  readonly executors: readonly InlineExecutor[];
+  readonly executors: readonly SimExecutor[];
 }
 
 /** One in this many syncs takes up to SLOW_FACTOR times as long. */
@@ -148,9 +148,9 @@ export class Machine implements NetHost {
       hashes: INLINE_HASHES,
       ...(simulation && { simulation, failpoints: simulation }),
     };
-    const executors: InlineExecutor[] = [];
+    const executors: SimExecutor[] = [];
     const newEnv = (): Env => {
-      const executor = new InlineExecutor(
+      const executor = new SimExecutor(
         this.#options.startJob ?? noJobs,
         { clock, fs: disk, log, ...encryption },
         randomSteps(random.u32(), 64),

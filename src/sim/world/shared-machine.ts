@@ -18,7 +18,7 @@ import { startJob } from '../../engine/jobs.js';
 import { NodeAsyncContext } from '../../env/node-async-context.js';
 import { runOwner } from '../../members/owner/owner.js';
 import { VERSION_MAX, VERSION_MIN } from '../../members/protocol.js';
-import { InlineExecutor, randomSteps } from '../env/inline-executor.js';
+import { SimExecutor, randomSteps } from '../env/sim-executor.js';
 import type { CrashPolicy } from '../env/mem-crash.js';
 import { MemFs, type SimPlatform } from '../env/mem-fs.js';
 import { ProcessFs, type SyncStalls } from '../env/process-fs.js';
@@ -43,7 +43,7 @@ export interface Thread {
   readonly process: SimProcess;
   readonly env: Env & {
     readonly fs: ProcessFs;
-    readonly executor: InlineExecutor;
+    readonly executor: SimExecutor;
     readonly net: Net;
   };
 }
@@ -158,7 +158,7 @@ export class SharedMachine implements NetHost {
     const jobEnv = { clock, fs, log: new StoryLog(world, name), ...world.encryptionOf(name) };
     const env = {
       random: world.random(`program ${name}`),
-      executor: new InlineExecutor(startJob, jobEnv, randomSteps(random.u32(), 16)),
+      executor: new SimExecutor(startJob, jobEnv, randomSteps(random.u32(), 16)),
       host: { bootId: this.disk.bootId, pid: process.id, name: 'shared' },
       net: this.#net.netOf(process, this),
       ...jobEnv,

@@ -19,6 +19,7 @@ import type {
 } from './row-store.js';
 import { readsOf } from './transaction-reads.js';
 import { type RegionStreams, withRetries } from './region-streams.js';
+import { SerialQueue } from '../../base/serial-queue.js';
 
 export class ClusterRows implements RowStore {
   readonly batchBytesMax = WRITE_BYTES_MAX;
@@ -27,8 +28,7 @@ export class ClusterRows implements RowStore {
   readonly #client: ClusterClient;
   readonly #past: AsOf;
   readonly #version: () => number;
-  /** The completion of the last batch. */
-  #last: Promise<void> = Promise.resolve();
+  readonly #batches = new SerialQueue();
 
   /**
    * Takes ownership of `client`. `run` is a random positive number that distinguishes this import from others. `past` selects the
@@ -102,9 +102,7 @@ export class ClusterRows implements RowStore {
 
   /** Writes batches one at a time, because concurrent batches could be applied out of order. */
   batch(operations: readonly RowWrite[]): Promise<void> {
-    const written = this.#last.then(() => withRetries(() => this.#client.batch(operations)));
-    this.#last = written.catch(() => undefined);
-    return written;
+    return this.#batches.run(() => withRetries(() => this.#client.batch(operations)));
   }
 
   async openPlace(): Promise<object> {

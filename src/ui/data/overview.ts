@@ -1,7 +1,7 @@
 /** Collects what `stats`, `space` and `doctor` know, for the overview. */
 import { NokvError } from '../../base/errors.js';
-import { KEY_VARIABLES } from '../../base/key-names.js';
-import type { Keys } from '../../base/key-types.js';
+import { KEY_VARIABLES } from '../../base/encryption-keys/key-names.js';
+import type { Keys } from '../../base/encryption-keys/key-types.js';
 import type { ClusterFlags } from '../../client/connect-to.js';
 import type { ValueLogReport } from '../../engine/inspect/value-log-report.js';
 import type { LevelStats } from '../../engine/stats.js';

@@ -11,7 +11,7 @@ export const UNREACHABLE: Problem = {
   hint: 'Start the command again, and open the link that it prints',
 };
 
-export class CallError extends Error {
+class CallError extends Error {
   readonly problem: Problem;
 
   constructor(problem: Problem) {

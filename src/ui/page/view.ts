@@ -69,7 +69,7 @@ export function hashOf({ page, query, anchor, row, isFollowing }: View): string 
   return `#${pairs.map((pair) => pair.replace(/=$/, '')).join('&')}`;
 }
 
-export function parseHash(hash: string): View {
+function parseHash(hash: string): View {
   const params = new URLSearchParams(hash.slice(1));
   const one = (name: string): string | undefined => params.get(name) ?? undefined;
   const encoding = (name: string): EncodingName | undefined =>

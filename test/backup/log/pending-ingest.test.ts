@@ -1,6 +1,6 @@
 /** An ingest is pending while its manifest edit waits for a sync. Followers, watches, backups and readers must not show it until then. */
 import { describe, expect, it } from 'vitest';
-import type { Db } from '../../../src/api/db.js';
+import type { ByteDb } from '../../../src/api/db.js';
 import { openBytes } from '../../../src/api/open-bytes.js';
 import { type Chain, openChains } from '../../../src/backup/log/chain.js';
 import {
@@ -26,7 +26,7 @@ import { shown } from '../../engine/watch/watch-fixture.js';
 import { LocalMachine } from '../../members/local-machine.js';
 
 const TARGET = '/backups';
-const rowsOf = (db: Db) => Array.from(db.scan(), ({ key, value }) => `${text(key)}=${text(value)}`);
+const rowsOf = (db: ByteDb) => Array.from(db.scan(), ({ key, value }) => `${text(key)}=${text(value)}`);
 
 /** Collects the changes of a watch until it ends. */
 function collect(watch: Watch): string[] {

@@ -10,8 +10,8 @@ import {
 } from '../../../src/base/crypto/key-file.js';
 import { importKey, parseKeys } from '../../../src/base/crypto/secret-key.js';
 import { checksumLine } from '../../../src/base/files/checksum-line.js';
-import type { SecretKey } from '../../../src/base/key-types.js';
-import { checkMayCreatePlain, keysOf, withKeys } from '../../../src/base/keys.js';
+import type { SecretKey } from '../../../src/base/encryption-keys/key-types.js';
+import { checkMayCreatePlain, keysOf, withKeys } from '../../../src/base/encryption-keys/keys.js';
 import { findSecrets, hideSecrets, redact } from '../../../src/base/text/secrets.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 

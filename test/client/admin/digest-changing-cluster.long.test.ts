@@ -47,7 +47,7 @@ it('ends although the last region keeps splitting, with the digest of its start'
   });
   expect(splits).toBe(12);
   expect(problemsOf(found)).toEqual([]);
-  expect(found).toMatchObject({ families, isOneMoment: true });
+  expect(found).toMatchObject({ families, isOneSnapshot: true });
   expect(found.replicas).toHaveLength(3 * (3 + splits));
 });
 

@@ -66,7 +66,7 @@ describe('digests of a cluster', () => {
     const found = await compare(group, asOf, async () => {
       await group.put(`k${writes++}`, 'later');
     });
-    expect(found).toMatchObject({ asOf, isOneMoment: true });
+    expect(found).toMatchObject({ asOf, isOneSnapshot: true });
     expect(found.replicas.map((one) => one.storeId).sort()).toEqual([1, 2, 3]);
     expect([textOf(found.families), ...found.replicas.map((one) => textOf(one.families))]).toEqual(
       Array.from({ length: 4 }, () => expected[0]),
@@ -87,7 +87,7 @@ describe('digests of a cluster', () => {
       await group.pass(500_000);
       await group.put(`k${writes++}`, `${writes}${LONG}`);
     });
-    expect(found.isOneMoment).toBe(false);
+    expect(found.isOneSnapshot).toBe(false);
     const differences = found.replicas.map(({ storeId, difference }) => {
       return [storeId, difference?.start && Buffer.from(difference.start).toString()];
     });
@@ -116,8 +116,8 @@ describe('digests of a cluster', () => {
         result: { ...response.result, at: { ...at, timeMs: at.timeMs + 5000 } },
       };
     };
-    const { replicas, isOneMoment } = await digestRegions(group.clock, { ...nodes, send }, {});
-    expect(isOneMoment).toBe(true);
+    const { replicas, isOneSnapshot } = await digestRegions(group.clock, { ...nodes, send }, {});
+    expect(isOneSnapshot).toBe(true);
     expect(replicas.map(({ difference }) => difference)).toEqual(IDS.map(() => undefined));
     expect(replicas.map(({ families }) => families.default.rows)).toEqual([81, 81, 81]);
   });

@@ -4,7 +4,7 @@ import { openDb as openApi } from '../../../src/api/open.js';
 import { KIB, MIB } from '../../../src/base/limits.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
-import { randomSteps } from '../../../src/sim/env/inline-executor.js';
+import { randomSteps } from '../../../src/sim/env/sim-executor.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { KEY } from '../../encryption.js';
 import { LocalMachine } from '../../members/local-machine.js';

@@ -2,8 +2,8 @@
 import { inspect } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { parseKeys } from '../../../src/base/crypto/secret-key.js';
-import type { SecretKey } from '../../../src/base/key-types.js';
-import { withKeys } from '../../../src/base/keys.js';
+import type { SecretKey } from '../../../src/base/encryption-keys/key-types.js';
+import { withKeys } from '../../../src/base/encryption-keys/keys.js';
 import { openDb } from '../../../src/engine/db.js';
 import { changeWorkdirKey } from '../../../src/engine/encryption/key-files.js';
 import { checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';

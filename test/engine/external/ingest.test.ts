@@ -8,7 +8,7 @@ import { INGEST_LANE } from '../../../src/engine/external/ingest.js';
 import type { Env } from '../../../src/base/env.js';
 import { openDb } from '../../../src/engine/db.js';
 import { SYSTEM_FAMILY } from '../../../src/requests/families.js';
-import { RUN_MANUALLY } from '../../../src/sim/env/inline-executor.js';
+import { RUN_MANUALLY } from '../../../src/sim/env/sim-executor.js';
 import { createFile } from '../../files.js';
 import { openSim, reopen, rowsOf, text, TINY, WORKDIR, killAndReopen } from '../db-fixture.js';
 import { openForTest } from '../open-for-test.js';

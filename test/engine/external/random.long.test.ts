@@ -9,7 +9,7 @@ import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { startJob } from '../../../src/engine/jobs.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import type { Snapshot } from '../../../src/engine/read/snapshot.js';
-import { randomSteps } from '../../../src/sim/env/inline-executor.js';
+import { randomSteps } from '../../../src/sim/env/sim-executor.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
 import { repetitions } from '../../depth.js';

@@ -3,7 +3,7 @@ import type { Env, FsFile, OpenMode } from '../../../src/base/env.js';
 import { Prng } from '../../../src/base/prng.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
-import { RUN_MANUALLY } from '../../../src/sim/env/inline-executor.js';
+import { RUN_MANUALLY } from '../../../src/sim/env/sim-executor.js';
 import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
 import { seeds } from '../../depth.js';
 import { overwrite, replaceFile, truncate } from '../../files.js';

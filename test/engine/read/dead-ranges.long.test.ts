@@ -8,7 +8,7 @@ import { hasNewerEntry } from '../../../src/engine/read/newer-entries.js';
 import type { ReadOptions } from '../../../src/engine/requests.js';
 import type { BatchInput } from '../../../src/requests/types.js';
 import { attachWith, type Reader } from '../../../src/engine/shared/reader.js';
-import { randomSteps } from '../../../src/sim/env/inline-executor.js';
+import { randomSteps } from '../../../src/sim/env/sim-executor.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';
 import { seeds } from '../../depth.js';
 import { createDbEnv, text, TINY, WORKDIR } from '../db-fixture.js';

@@ -1,7 +1,7 @@
 /** An append that is reported as failed may have written its whole record. A power loss must not bring that record back. */
 import { describe, expect, it } from 'vitest';
 import { HardState } from '../../../src/raft/core/index.js';
-import { RaftLog } from '../../../src/raft/log/raft-log.js';
+import { RaftLogStore } from '../../../src/raft/log/raft-log-store.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { readContent } from '../../crash/history.js';
 import { openOn, SMALL, WORKDIR } from '../../crash/simulation.js';
@@ -55,12 +55,12 @@ describe.each([false, true])('a power loss after a failed append, encrypted %s',
     const env = createDbEnv();
     env.fs.makeDirectory(WORKDIR);
     env.fs.syncAll();
-    const log = await RaftLog.open(logEnv(env), WORKDIR, undefined);
+    const log = await RaftLogStore.open(logEnv(env), WORKDIR, undefined);
     log.append(7, [], new HardState(3, 1, 0));
     env.fs.injectFault({ ...WRITTEN_AND_FAILED, path: '.rlog' });
     expect(() => log.write()).toThrow(expect.objectContaining({ outcome: 'none' }));
     await log.sync();
     const rebooted = createDbEnv(2, withoutTruncation(env.fs));
-    expect((await RaftLog.open(logEnv(rebooted), WORKDIR, undefined)).knows(7)).toBe(false);
+    expect((await RaftLogStore.open(logEnv(rebooted), WORKDIR, undefined)).knows(7)).toBe(false);
   });
 });

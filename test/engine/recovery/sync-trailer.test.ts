@@ -5,7 +5,7 @@ import { checkWalFile } from '../../../src/engine/inspect/wal-report.js';
 import { loadManifest } from '../../../src/engine/manifest/manifest-reader.js';
 import { LOG_HEADER_BYTES } from '../../../src/log/record-log.js';
 import { encodeSyncTrailer, SYNC_TRAILER_BYTES } from '../../../src/log/sync-trailer.js';
-import { RUN_MANUALLY } from '../../../src/sim/env/inline-executor.js';
+import { RUN_MANUALLY } from '../../../src/sim/env/sim-executor.js';
 import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { readContent } from '../../crash/history.js';

@@ -5,7 +5,7 @@ import { type Db, openDb } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { encodeKey, FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
-import { randomSteps } from '../../../src/sim/env/inline-executor.js';
+import { randomSteps } from '../../../src/sim/env/sim-executor.js';
 import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { openDb } from '../../../src/engine/db.js';
-import { RUN_MANUALLY } from '../../../src/sim/env/inline-executor.js';
+import { RUN_MANUALLY } from '../../../src/sim/env/sim-executor.js';
 import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import { createDbEnv, openSim, text, TINY, WORKDIR } from '../db-fixture.js';
 import { openForTest } from '../open-for-test.js';

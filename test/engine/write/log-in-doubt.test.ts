@@ -1,6 +1,6 @@
 /** If a log write fails and cannot be truncated away, the file's content is unknown, so nothing may be written after it. */
 import { describe, expect, it } from 'vitest';
-import { RUN_MANUALLY } from '../../../src/sim/env/inline-executor.js';
+import { RUN_MANUALLY } from '../../../src/sim/env/sim-executor.js';
 import { killAndReopen, type OpenedDb, openSim, text, TINY } from '../db-fixture.js';
 
 const INLINE = { ...TINY, valueThreshold: 1024 * 1024, memtableCount: 6, autoCompaction: false };

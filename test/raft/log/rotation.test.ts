@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { IoError } from '../../../src/base/errors.js';
 import type { LogPosition } from '../../../src/log/record-log.js';
 import { Entry, HardState } from '../../../src/raft/core/index.js';
-import { RaftLog } from '../../../src/raft/log/raft-log.js';
+import { RaftLogStore } from '../../../src/raft/log/raft-log-store.js';
 import { type CrashPolicy, KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import type { FaultRule } from '../../../src/sim/env/mem-faults.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
@@ -21,7 +21,7 @@ const POLICIES: readonly ((seed: number) => CrashPolicy)[] = [
   (seed) => ({ seed, keepPercent: 50 }),
 ];
 
-function stateOf(log: RaftLog): string {
+function stateOf(log: RaftLogStore): string {
   const regions = REGION_IDS.filter((id) => log.knows(id)).map((id) => {
     const region = log.region(id);
     const entries = region.entries(region.firstIndex(), region.lastIndex() + 1, Infinity);
@@ -41,7 +41,7 @@ interface Cut {
 class Driver {
   readonly env = createSimEnv(1);
   readonly hostSyncs: string[] = [];
-  log!: RaftLog;
+  log!: RaftLogStore;
   recorded!: LogPosition;
   /** The state after each number of written records. */
   readonly #states: string[] = [];
@@ -52,7 +52,7 @@ class Driver {
   async start(): Promise<this> {
     const { fs } = this.env;
     fs.onHostSync = (path) => void this.hostSyncs.push(path);
-    this.log = await RaftLog.open(this.env, '/', undefined, OPTIONS);
+    this.log = await RaftLogStore.open(this.env, '/', undefined, OPTIONS);
     this.recorded = this.log.position;
     this.#states.push(stateOf(this.log));
     fs.syncMode = 'manual';
@@ -139,7 +139,7 @@ class Driver {
     this.#cut(0);
     for (const { disk, recorded, synced } of this.#cuts) {
       disk.syncMode = 'microtask';
-      const log = await RaftLog.open(createSimEnv(2, disk), '/', recorded, OPTIONS);
+      const log = await RaftLogStore.open(createSimEnv(2, disk), '/', recorded, OPTIONS);
       // The records after the last state only copy entries.
       expect(this.#states.slice(Math.min(synced, this.#states.length - 1))).toContain(stateOf(log));
     }
@@ -147,7 +147,7 @@ class Driver {
   }
 }
 
-describe('the rotation of a RaftLog', () => {
+describe('the rotation of a RaftLogStore', () => {
   it('holds back what arrives meanwhile, and outlasts a power loss at any operation', async () => {
     const driver = await new Driver().start();
     expect(await driver.rotate()).toBeUndefined();
@@ -162,7 +162,7 @@ describe('the rotation of a RaftLog', () => {
     const disk = driver.env.fs.killClone();
     disk.syncMode = 'microtask';
     disk.remove('/raft/00001.rlog');
-    const log = await RaftLog.open(createSimEnv(2, disk), '/', driver.recorded, OPTIONS);
+    const log = await RaftLogStore.open(createSimEnv(2, disk), '/', driver.recorded, OPTIONS);
     expect([log.region(1).hardState.term, log.region(1).offset, log.region(2).offset]).toEqual([
       1, 0, 10,
     ]);

@@ -32,7 +32,7 @@ async function checkOnce(
   const log = { write: (_: string, event: string) => void events.push(event) };
   const traffic = { rates: () => ({ reads: 0, writes: 0 }) };
   const region = {
-    rangeVersion: 1,
+    epochVersion: 1,
     stores: new Map([
       [11, 1],
       [12, 2],

@@ -179,7 +179,7 @@ describe('a region that merges into its neighbour', () => {
     expect(await two.write('z', '2')).toBe('done');
     await group.start(other);
     await group.pass(1_000);
-    group.isLost = (note) => note.kind === 'merge' && note.note.state === 'ready';
+    group.isLost = (note) => note.kind === 'merge' && note.payload.state === 'ready';
     await two.merge();
     await group.until(() => two.peerOn(leader, 2)?.region.dependsOn !== undefined);
     for (const id of [other, third]) group.cutOff.add(id);

@@ -37,8 +37,8 @@ function storeWith(replicas: readonly RegionMeta[], waiting: readonly RegionMeta
     replicas.map((region) => [region.regionId, peerOf(region) as unknown as Peer]),
   );
   const [clock, destroyMerged, forget] = [new SimClock(), vi.fn(), vi.fn(() => Promise.resolve())];
-  const send = (to: number, { note }: { note: MergeMessage }): void => {
-    if (to === 2) sent.push(note.state);
+  const send = (to: number, { payload }: { payload: MergeMessage }): void => {
+    if (to === 2) sent.push(payload.state);
   };
   const host = {
     clock,
@@ -110,9 +110,9 @@ describe('a split', () => {
   });
 
   it.each([
-    ['has the same epoch version', { rangeVersion: 4 }, 0],
-    ['has a later epoch version', { rangeVersion: 5 }, 1],
-    ['has come from a snapshot since', { rangeVersion: 5, origin: 30 }, 0],
+    ['has the same epoch version', { epochVersion: 4 }, 0],
+    ['has a later epoch version', { epochVersion: 5 }, 1],
+    ['has come from a snapshot since', { epochVersion: 5, origin: 30 }, 0],
   ])('loses its uninitialized replica only on proof: the parent %s', (_, fields, count) => {
     const pending = metaOf(9, '', '', {
       state: 'waiting',
@@ -130,7 +130,7 @@ describe('a split', () => {
 
 describe('a prepared merge', () => {
   const SOURCE = metaOf(2, 'm', '', {
-    rangeVersion: 5,
+    epochVersion: 5,
     dependsOn: { regionId: 1, version: 4, index: 21 },
   });
   const targetWith = (fields: Partial<RegionMeta> = {}): RegionMeta => metaOf(1, '', 'm', fields);
@@ -141,9 +141,9 @@ describe('a prepared merge', () => {
 
   it.each([
     ['is missing', [], ['waiting'], []],
-    ['lags', [targetWith({ rangeVersion: 3 })], ['waiting'], []],
+    ['lags', [targetWith({ epochVersion: 3 })], ['waiting'], []],
     ['has the recorded epoch version', [targetWith()], ['ready'], []],
-    ['has passed that version', [targetWith({ rangeVersion: 5 })], [], ['rollback in 2']],
+    ['has passed that version', [targetWith({ epochVersion: 5 })], [], ['rollback in 2']],
   ])('is reported or rolled back by a store whose target %s', (_, targets, states, steps) => {
     const { merges, sent, proposed } = storeWith([SOURCE, ...targets]);
     merges.tick();

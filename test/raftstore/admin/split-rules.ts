@@ -81,7 +81,7 @@ export const SPLIT_RULES: readonly Rule[] = [
         await group.until(() => isForgotten);
       });
       group.isLost = () => false;
-      await group.until(() => two.peerOn(late.storeId, 1)?.region.rangeVersion === 2);
+      await group.until(() => two.peerOn(late.storeId, 1)?.region.epochVersion === 2);
       const hasIt = two.peerOn(late.storeId, UPPER) !== undefined;
       return [String(hasIt), await two.read('f')];
     },
@@ -98,7 +98,7 @@ export const SPLIT_RULES: readonly Rule[] = [
       let isDouble = false;
       for (let i = 0; i < 50; i++) {
         await group.pass(100);
-        const isWhole = two.peerOn(storeId, 1)?.region.rangeVersion === 1;
+        const isWhole = two.peerOn(storeId, 1)?.region.epochVersion === 1;
         isDouble ||= isWhole && two.peerOn(storeId, UPPER) !== undefined;
       }
       group.isLost = () => false;

@@ -247,7 +247,7 @@ describe('a region that splits', () => {
     for (let i = 0; i < 30; i++) await two.write(`a${i}`, 'later'.padEnd(300, '.'));
     group.isLost = (note) => note.kind === 'raft' && note.envelope.regionId === NEW;
     group.cutOff.clear();
-    await group.until(() => (two.peerOn(late, 1)?.region.rangeVersion ?? 0) > 1);
+    await group.until(() => (two.peerOn(late, 1)?.region.epochVersion ?? 0) > 1);
     await group.pass(5_000);
     group.isLost = () => false;
     await group.until(() => two.peerOn(late, NEW) !== undefined);

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { MIB } from '../../../src/base/limits.js';
 import { Entry, ENTRY_NORMAL } from '../../../src/raft/core/index.js';
-import { RaftLog } from '../../../src/raft/log/raft-log.js';
+import { RaftLogStore } from '../../../src/raft/log/raft-log-store.js';
 import { type RegionLog, SLOT_BYTES } from '../../../src/raft/log/region-log.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { LogBudget, logLimitsFor } from '../../../src/raftstore/lifecycle/log-budget.js';
@@ -49,7 +49,7 @@ describe('a log of small entries', () => {
   const data = new Uint8Array(48).fill(7);
 
   async function logWith(count: number): Promise<RegionLog> {
-    const log = await RaftLog.open(createSimEnv(1), '/', undefined);
+    const log = await RaftLogStore.open(createSimEnv(1), '/', undefined);
     for (let first = 1; first <= count; first += 100) {
       const entries = Array.from(
         { length: 100 },

@@ -7,19 +7,19 @@ import { metaOf } from '../region-meta.js';
 /** Delivers a removal message to a store whose peer 11 of region 1 has the conf version 5. Returns what the store does. */
 function receive(
   peerId: number,
-  memberVersion: number,
+  confVersion: number,
   isRemoved: boolean,
   fields: Partial<RegionMeta> = {},
 ): string {
   let action = 'nothing';
-  const peers = new Map([[1, { region: metaOf(1, '', 'm', { memberVersion: 5, ...fields }) }]]);
+  const peers = new Map([[1, { region: metaOf(1, '', 'm', { confVersion: 5, ...fields }) }]]);
   const host = {
     regions: { peers, mergeTargetOf: () => undefined },
     send: () => (action = 'confirms'),
   };
   const destroyer = new Destroyer(host as unknown as DestroyerHost);
   vi.spyOn(destroyer, 'destroyRemoved').mockImplementation(() => void (action = 'destroys'));
-  destroyer.receive(2, { regionId: 1, peerId, memberVersion, isRemoved });
+  destroyer.receive(2, { regionId: 1, peerId, confVersion, isRemoved });
   return action;
 }
 

@@ -2,7 +2,7 @@
 import { describe, expect, it, vi } from 'vitest';
 import type { ClusterDb } from '../../../src/engine/region/cluster-db.js';
 import { Entry, ENTRY_NORMAL, type Message } from '../../../src/raft/core/index.js';
-import { RaftLog } from '../../../src/raft/log/raft-log.js';
+import { RaftLogStore } from '../../../src/raft/log/raft-log-store.js';
 import { Destroyer, type DestroyerHost } from '../../../src/raftstore/lifecycle/destroy.js';
 import { LogBudget } from '../../../src/raftstore/lifecycle/log-budget.js';
 import { LogSyncer } from '../../../src/raftstore/lifecycle/log-syncer.js';
@@ -14,7 +14,7 @@ import { metaOf } from '../region-meta.js';
 /** Opens a log in which region 1 has 100 entries of one byte. */
 async function openLog() {
   const env = createSimEnv(1);
-  const log = await RaftLog.open(env, '/', undefined);
+  const log = await RaftLogStore.open(env, '/', undefined);
   const append = (): void =>
     log.append(
       1,
@@ -36,7 +36,7 @@ describe('the truncation of a log', () => {
   async function truncate(
     fields: { applied: number; keepFrom: number },
     limit = Infinity,
-    duringSync = (_: Peer, _log: RaftLog): void => undefined,
+    duringSync = (_: Peer, _log: RaftLogStore): void => undefined,
   ) {
     const { env, log } = await openLog();
     const peer = {

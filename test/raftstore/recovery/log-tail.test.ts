@@ -19,21 +19,21 @@ const regionOf = (regionId: number, start: string, end: string): RegionMeta =>
 
 const SOURCE = {
   ...regionOf(2, 'm', 'z'),
-  rangeVersion: 2,
+  epochVersion: 2,
   dependsOn: { regionId: 1, version: 1, index: 7 },
 };
 const SPLIT = { split: { key: key('f'), regionId: 3, peers: new Map([[1, 2]]) } };
-const MERGE = { merge: { kind: 'commit', memberVersion: 1, source: SOURCE } } as const;
+const MERGE = { merge: { kind: 'commit', confVersion: 1, source: SOURCE } } as const;
 
-function put(rangeVersion: number): Partial<RegionEntry> {
+function put(epochVersion: number): Partial<RegionEntry> {
   const row = { family: FAMILY_DEFAULT, key: key('b'), value: key('1'), expiresAt: 0 };
-  return { rangeVersion, operations: [{ kind: KIND_PUT, ...row, version: 50 }] };
+  return { epochVersion, operations: [{ kind: KIND_PUT, ...row, version: 50 }] };
 }
 
 /** Describes the copies of region 1, which has the range [a, m) and these unapplied entries. */
 function copiesAfter(changes: readonly Partial<RegionEntry>[], source?: RegionMeta): string[] {
   const empty = {
-    rangeVersion: 1,
+    epochVersion: 1,
     version: 50,
     timeMs: 0,
     safePoint: 0,
@@ -67,7 +67,7 @@ it('ignores one that may never have been committed, or that had no effect', () =
   expect(copiesAfter([put(1), SPLIT])).toEqual(['1: a-m v1 @3']);
   expect(copiesAfter([MERGE], SOURCE)).toEqual(['1: a-m v1 @2']);
   expect(copiesAfter([SPLIT, { merge: { kind: 'rollback' } }, put(2)])).toEqual(['1: a-m v2 @4']);
-  expect(copiesAfter([{ merge: { ...MERGE.merge, memberVersion: 9 } }, put(2)], SOURCE)).toEqual([
+  expect(copiesAfter([{ merge: { ...MERGE.merge, confVersion: 9 } }, put(2)], SOURCE)).toEqual([
     '1: a-m v2 @3',
   ]);
 });

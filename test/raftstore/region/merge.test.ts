@@ -17,11 +17,11 @@ import {
 import { utf8 } from '../../utf8.js';
 import { metaOf } from '../region-meta.js';
 
-const take = (target: RegionMeta, source: RegionMeta, memberVersion = 1): RegionMeta =>
-  applyMergeStep(target, { kind: 'commit', memberVersion, source }, 30);
+const take = (target: RegionMeta, source: RegionMeta, confVersion = 1): RegionMeta =>
+  applyMergeStep(target, { kind: 'commit', confVersion, source }, 30);
 
 const prepared = (row: RegionMeta): RegionMeta =>
-  applyMergeStep(row, { kind: 'prepare', regionId: 1, version: 4, memberVersion: 1 }, 21);
+  applyMergeStep(row, { kind: 'prepare', regionId: 1, version: 4, confVersion: 1 }, 21);
 
 describe('merging the metadata of two regions', () => {
   it('produces bounds that hold for both regions', () => {
@@ -35,7 +35,7 @@ describe('merging the metadata of two regions', () => {
       }),
     );
     const one = take(metaOf(1, '', 'm', { nowMs: 2000, refused: { from: 70, to: 80 } }), source);
-    expect([one.start, one.end, one.rangeVersion]).toEqual([undefined, undefined, 6]);
+    expect([one.start, one.end, one.epochVersion]).toEqual([undefined, undefined, 6]);
     expect([one.maxVersion, one.nowMs, one.safePoint, one.keepFrom]).toEqual([300, 2000, 60, 7]);
     expect(one.refused).toEqual({ from: 70, to: 260 });
     expect(one.parents).toEqual([
@@ -48,7 +48,7 @@ describe('merging the metadata of two regions', () => {
   });
 
   it('takes the higher version, time and safe point, whichever region has it', () => {
-    const high = { rangeVersion: 9, maxVersion: 300, nowMs: 2000, safePoint: 60 };
+    const high = { epochVersion: 9, maxVersion: 300, nowMs: 2000, safePoint: 60 };
     for (const [target, source] of [
       [high, {}],
       [{}, high],
@@ -56,7 +56,7 @@ describe('merging the metadata of two regions', () => {
       const one = take(metaOf(1, '', 'm', target), metaOf(2, 'm', '', source));
       expect(one).toMatchObject({
         ...high,
-        rangeVersion: 10,
+        epochVersion: 10,
         parents: [{ regionId: 2, version: 300 }],
       });
       expect([300, 301].map((version) => spannedSeveralRegions(one, version))).toEqual([
@@ -98,10 +98,10 @@ describe('merging the metadata of two regions', () => {
   });
 
   it('prepares only in the configuration that the leader has checked', () => {
-    const source = metaOf(2, 'm', '', { memberVersion: 2 });
+    const source = metaOf(2, 'm', '', { confVersion: 2 });
     expect(prepared(source)).toBe(source);
     expect(prepared(metaOf(2, 'm', ''))).toMatchObject({
-      rangeVersion: 5,
+      epochVersion: 5,
       dependsOn: { regionId: 1, version: 4, index: 21 },
     });
   });
@@ -109,7 +109,7 @@ describe('merging the metadata of two regions', () => {
   it('proves no rollback if the source may have been cut off the list of merged regions', () => {
     const outcomeWith = (count: number, version: number) => {
       const merged = Array.from({ length: count }, (_, i) => ({ regionId: 100 + i, version }));
-      return mergeOutcomeIn(metaOf(3, '', 'm', { rangeVersion: 60, merged }), {
+      return mergeOutcomeIn(metaOf(3, '', 'm', { epochVersion: 60, merged }), {
         regionId: 2,
         into: 3,
         version: 4,
@@ -136,7 +136,7 @@ describe('merging the metadata of two regions', () => {
       take({ ...target, keepsHistory: true }, source),
       take({ ...target, leaving: new Map([[11, 11]]) }, source),
     ];
-    for (const row of others) expect([row.rangeVersion, row.merged]).toEqual([5, []]);
+    for (const row of others) expect([row.epochVersion, row.merged]).toEqual([5, []]);
     // A region that has itself prepared a merge is released only by the outcome of that merge.
     const both = prepared(target);
     expect(take(both, source)).toBe(both);
@@ -177,9 +177,9 @@ describe('merging the metadata of two regions', () => {
       regionId: 100 + i,
       version: 50,
     }));
-    expect(mergeOutcomeIn({ ...target, rangeVersion: 60, merged }, source)).toBeUndefined();
+    expect(mergeOutcomeIn({ ...target, epochVersion: 60, merged }, source)).toBeUndefined();
     expect(
-      mergeOutcomeIn({ ...target, rangeVersion: 60, merged }, { ...source, version: 50 }),
+      mergeOutcomeIn({ ...target, epochVersion: 60, merged }, { ...source, version: 50 }),
     ).toBe('free');
   });
 
@@ -188,10 +188,10 @@ describe('merging the metadata of two regions', () => {
     expect(decodeRegionMeta(encodeRegionMeta(source), 'row')).toEqual(source);
     const plain = metaOf(1, '', 'm');
     expect(decodeRegionMeta(encodeRegionMeta(plain), 'row')).toEqual(plain);
-    const head = { rangeVersion: 4, version: 9, timeMs: 8, safePoint: 0, keepFrom: 0 };
+    const head = { epochVersion: 4, version: 9, timeMs: 8, safePoint: 0, keepFrom: 0 };
     const steps = [
-      { kind: 'prepare', regionId: 1, version: 4, memberVersion: 1 },
-      { kind: 'commit', memberVersion: 3, source },
+      { kind: 'prepare', regionId: 1, version: 4, confVersion: 1 },
+      { kind: 'commit', confVersion: 3, source },
       { kind: 'rollback' },
     ] as const;
     for (const merge of steps) {

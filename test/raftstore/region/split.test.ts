@@ -24,11 +24,11 @@ describe('splitting the metadata of a region', () => {
       merged: [{ regionId: 5, version: 3 }],
     });
     expect(applySplit(region, SPLIT)).toEqual({
-      parent: { ...region, end: key, rangeVersion: 5 },
+      parent: { ...region, end: key, epochVersion: 5 },
       created: metaOf(9, 'g', 'm', {
         ...bounds,
-        rangeVersion: 5,
-        memberVersion: 2,
+        epochVersion: 5,
+        confVersion: 2,
         members: new ConfState([91, 92], [93]),
         applied: 1,
         appliedTerm: 1,

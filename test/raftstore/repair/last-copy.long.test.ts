@@ -52,7 +52,7 @@ describe('read errors on all stores', () => {
 describe('a block with rows of two regions', () => {
   it('stays while only one of them has a proof', async () => {
     await using world = await new CorruptGroup(3).start();
-    world.group.isLost = (message) => message.kind === 'repair' && message.note.regionId === 2;
+    world.group.isLost = (message) => message.kind === 'repair' && message.payload.regionId === 2;
     const error = world.corruptBlock(2, 'x00');
     world.store(2).store.repair.onCorruption(error);
     await world.group.pass(7_000);
@@ -65,13 +65,13 @@ describe('a block with rows of two regions', () => {
   it('is not dropped on the proof of an earlier leader', async () => {
     await using world = await new CorruptGroup(4).start();
     const { group } = world;
-    group.isLost = (message) => message.kind === 'repair' && message.note.regionId === 1;
+    group.isLost = (message) => message.kind === 'repair' && message.payload.regionId === 1;
     const error = world.corruptBlock(2, 'x00');
     world.store(2).store.repair.onCorruption(error);
     await group.until(() => world.count(2, 'snapshot deferred') === 1);
     group.isLost = ({ kind }) => kind === 'repair';
     await world.lead(2, 3);
-    group.isLost = (message) => message.kind === 'repair' && message.note.regionId === 2;
+    group.isLost = (message) => message.kind === 'repair' && message.payload.regionId === 2;
     await group.until(() => world.count(2, 'snapshot deferred') === 2);
     expect([world.table(2).path, world.store(2).db.lost.isEmpty]).toEqual([error.file, true]);
     group.isLost = () => false;
@@ -143,7 +143,7 @@ describe('a table whose footer is corrupt', () => {
     await using world = await new CorruptGroup(9, { engine }).start();
     const { group } = world;
     const { db, store } = world.store(2);
-    group.isLost = (message) => message.kind === 'repair' && message.note.regionId === 2;
+    group.isLost = (message) => message.kind === 'repair' && message.payload.regionId === 2;
     store.repair.onCorruption(world.corruptPart(2, 'index'));
     await group.until(() => world.count(2, 'snapshot deferred') === 1);
     // Each write fills a memtable, whose table is too large for a merge within L0.
@@ -236,7 +236,7 @@ describe('a large value whose pieces cannot be read', () => {
     await split();
     await group.pass(500);
     // No snapshot of the new region arrives, as if its other replicas were corrupt.
-    group.isLost = (message) => message.kind === 'pull' && message.note.regionId === 3;
+    group.isLost = (message) => message.kind === 'pull' && message.payload.regionId === 3;
     await group.until(() => world.peerOn(2, 3) !== undefined);
     expect(world.isComplete(2)).toBe(true);
     group.isLost = () => false;
@@ -256,12 +256,12 @@ describe('a large value whose pieces cannot be read', () => {
     await split();
     for (let i = 0; i < missed; i++) expect(await world.write('a', '.'.repeat(300))).toBe('done');
     await group.pass(2_000);
-    const { applied, rangeVersion } = world.peerOn(2, 1)!.region;
+    const { applied, epochVersion } = world.peerOn(2, 1)!.region;
     // Only the snapshots of the half without the key arrive.
-    group.isLost = (message) => message.kind === 'pull' && message.note.regionId === 3;
+    group.isLost = (message) => message.kind === 'pull' && message.payload.regionId === 3;
     group.cutOff.clear();
     await group.pass(20_000);
-    expect(world.peerOn(2, 1)?.region).toMatchObject({ applied, rangeVersion });
+    expect(world.peerOn(2, 1)?.region).toMatchObject({ applied, epochVersion });
     expect(world.store(2).db.lost.isEmpty).toBe(true);
     group.isLost = () => false;
     await group.until(() => world.peerOn(2, 3) !== undefined, 900);

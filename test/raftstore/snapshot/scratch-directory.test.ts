@@ -43,7 +43,7 @@ it('makes a snapshot wait until the files of an earlier one are deleted', async 
   });
   let chunks = 0;
   group.isLost = (note) => {
-    if (note.kind === 'snapshot-chunk' && note.note.state === 'data') chunks++;
+    if (note.kind === 'snapshot-chunk' && note.payload.state === 'data') chunks++;
     return false;
   };
   await group.start(id);

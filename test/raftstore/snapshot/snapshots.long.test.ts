@@ -152,7 +152,7 @@ describe('a replica that lags behind the truncated log', () => {
     const { group, behind } = await followerBehind(2);
     let isUnderWay = false;
     group.isLost = (message) => {
-      const hasData = message.kind === 'snapshot-chunk' && message.note.state === 'data';
+      const hasData = message.kind === 'snapshot-chunk' && message.payload.state === 'data';
       isUnderWay ||= hasData;
       return hasData;
     };

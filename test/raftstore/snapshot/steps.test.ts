@@ -19,7 +19,7 @@ import type { PeerMessage, SnapshotChunk } from '../../../src/rpc/messages/peer.
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { metaOf } from '../region-meta.js';
 
-const SNAPSHOT = metaOf(1, '', 'x', { applied: 50, rangeVersion: 6 });
+const SNAPSHOT = metaOf(1, '', 'x', { applied: 50, epochVersion: 6 });
 
 describe('the transfer of a snapshot', () => {
   /** The parts of the export, each with its files. */
@@ -93,12 +93,12 @@ describe('the transfer of a snapshot', () => {
     for (let turn = 0; turn < 50; turn++) {
       await env.clock.nextTurn();
       for (const message of messages.splice(0)) {
-        if (message.kind === 'pull') sender.pull(2, message.note);
+        if (message.kind === 'pull') sender.pull(2, message.payload);
         if (message.kind !== 'snapshot-chunk') continue;
-        const { note } = message;
-        const foreign = { ...note, data: new Uint8Array(note.data.length) };
+        const { payload } = message;
+        const foreign = { ...payload, data: new Uint8Array(payload.data.length) };
         if (withEchoes) {
-          for (const chunk of [...earlier, { ...foreign, ticket: note.ticket + 1 }])
+          for (const chunk of [...earlier, { ...foreign, ticket: payload.ticket + 1 }])
             receiver.receiveChunk(1, chunk);
           receiver.receiveChunk(3, foreign);
         }

@@ -60,13 +60,13 @@ async function stallAfter(group: StoreGroup, count: number): Promise<void> {
 }
 
 const isChunk = (message: PeerMessage): boolean =>
-  message.kind === 'snapshot-chunk' && message.note.data.length > 0;
+  message.kind === 'snapshot-chunk' && message.payload.data.length > 0;
 
 /** Counts the first chunks of snapshots from now on, and loses nothing. */
 function countRestarts(group: StoreGroup): () => number {
   let restarts = 0;
   group.isLost = (message) => {
-    if (message.kind === 'snapshot-chunk' && isChunk(message) && message.note.at === 0) restarts++;
+    if (message.kind === 'snapshot-chunk' && isChunk(message) && message.payload.at === 0) restarts++;
     return false;
   };
   return () => restarts;
@@ -96,9 +96,9 @@ describe('a snapshot transfer', () => {
     const group = await filled(2048, { snapshotRate: MIB });
     let [pending, pendingMax] = [0, 0];
     group.isLost = (message) => {
-      if (message.kind === 'pull' && message.note.at > 0)
+      if (message.kind === 'pull' && message.payload.at > 0)
         pendingMax = Math.max(pendingMax, ++pending);
-      if (message.kind === 'snapshot-chunk' && message.note.at > 0) pending--;
+      if (message.kind === 'snapshot-chunk' && message.payload.at > 0) pending--;
       return false;
     };
     const beganMs = group.clock.monotonicMs();

@@ -12,7 +12,7 @@ it("a replica that waits for its first snapshot counts none of its store's data 
   await db.db.flush();
   const sizes = new StoreSizes(createSimEnv(1), db);
   const row = emptyRegion(7, 70, new Map());
-  expect(sizes.bytesOf({ ...row, rangeVersion: 1 })).toBeGreaterThan(10_000);
+  expect(sizes.bytesOf({ ...row, epochVersion: 1 })).toBeGreaterThan(10_000);
   expect(sizes.bytesOf(row)).toBe(0);
 });
 
@@ -22,7 +22,7 @@ it('reports a guess for as long as it returns the sizes of that guess', () => {
   const shared = { isGuessing: true, bytesIn: () => (shared.isGuessing ? 1000 : 4e8) };
   const db = { sizes: () => shared, db: { workdir: '/' } };
   const sizes = new StoreSizes(env, db as unknown as OpenedStore['db']);
-  const region = { ...emptyRegion(7, 70, new Map()), rangeVersion: 1 };
+  const region = { ...emptyRegion(7, 70, new Map()), epochVersion: 1 };
   expect(sizes.bytesOf(region)).toBe(1000);
   shared.isGuessing = false;
   expect([sizes.isGuessing, sizes.bytesOf(region)]).toEqual([true, 1000]);

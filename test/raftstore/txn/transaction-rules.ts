@@ -10,7 +10,7 @@ import { TimestampAssigner } from '../../../src/raftstore/write/timestamp-assign
 import { RegionReader } from '../../../src/raftstore/read/region-reader.js';
 import { Regions } from '../../../src/raftstore/regions.js';
 import { StoreTimestamps } from '../../../src/raftstore/time/store-timestamps.js';
-import { RegionWriteQueue } from '../../../src/raftstore/write/write-queue.js';
+import { RegionWriteQueue } from '../../../src/raftstore/write/region-write-queue.js';
 import { WriteEvaluator } from '../../../src/raftstore/write/write-evaluator.js';
 import { patch, type Undo, wrapMethod } from '../../patch.js';
 import type { TwoRegions } from '../two-regions.js';

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { KIB, MIB } from '../../../src/base/limits.js';
 import { Entry, ENTRY_NORMAL } from '../../../src/raft/core/index.js';
-import { RaftLog } from '../../../src/raft/log/raft-log.js';
+import { RaftLogStore } from '../../../src/raft/log/raft-log-store.js';
 import { encodeRegionEntry } from '../../../src/raftstore/region/entry.js';
 import type { RegionMeta } from '../../../src/raftstore/region/metadata.js';
 import {
@@ -85,9 +85,9 @@ describe('the deduplication table after a restart', () => {
     fields: Partial<RegionMeta> = {},
   ): Promise<DeduplicationTable> {
     const env = createSimEnv(1);
-    const log = await RaftLog.open(env, '/', undefined);
+    const log = await RaftLogStore.open(env, '/', undefined);
     const head = {
-      rangeVersion: 4,
+      epochVersion: 4,
       version: 9,
       timeMs: 8,
       safePoint: 0,

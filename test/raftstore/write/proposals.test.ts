@@ -14,7 +14,7 @@ const KEY = utf8('key');
 function propose(proposals: Proposals, name: string, term = 2): Proposal {
   const operation = { kind: KIND_PUT, family: FAMILY_DEFAULT, key: KEY, expiresAt: 0, version: 1 };
   const entry = {
-    rangeVersion: 1,
+    epochVersion: 1,
     version: 1,
     timeMs: 1,
     safePoint: 0,
@@ -93,14 +93,14 @@ describe('Proposals', () => {
     ['is the next entry', 2, {}, 1],
     ['was overwritten', 3, {}, 0],
     ['follows an entry that is not applied', 2, { applied: 2 }, 0],
-    ['has another epoch', 2, { rangeVersion: 2 }, 0],
+    ['has another epoch', 2, { epochVersion: 2 }, 0],
   ])(
     'answers at the commit only if the effect is certain: the proposal %s',
     (_, term, fields, count) => {
       const proposals = new Proposals();
       const proposal = propose(proposals, 'new');
       place(proposals, proposal, 4, 2);
-      const region = metaOf(1, '', '', { applied: 3, rangeVersion: 1, ...fields });
+      const region = metaOf(1, '', '', { applied: 3, epochVersion: 1, ...fields });
       expect(
         proposals.answer([new Entry(ENTRY_NORMAL, term, 4, proposal.data)], region),
       ).toHaveLength(count);

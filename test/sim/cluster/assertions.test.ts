@@ -2,7 +2,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { AssertionError } from '../../../src/base/assert.js';
 import { hasCode } from '../../../src/base/errors.js';
-import { RaftLog } from '../../../src/raft/log/raft-log.js';
+import { RaftLogStore } from '../../../src/raft/log/raft-log-store.js';
 import { runSeed } from '../../../src/sim/run.js';
 import { CLUSTER } from '../../../src/sim/scenarios/cluster.js';
 import { patch } from '../../patch.js';
@@ -11,10 +11,10 @@ it('fails a seed in which an assertion stops a store during a disk fault', async
   let failedAssertions = 0;
   onTestFinished(
     patch(
-      RaftLog.prototype,
+      RaftLogStore.prototype,
       'sync',
       (original) =>
-        function (this: RaftLog) {
+        function (this: RaftLogStore) {
           return original.call(this).catch((error: unknown) => {
             if (!hasCode(error, 'NOKV_IO')) throw error;
             failedAssertions++;
@@ -29,10 +29,10 @@ it('fails a seed in which an assertion stops a store during a disk fault', async
 });
 
 it('fails a seed in which a node syncs on its main thread', async () => {
-  const { open } = Object.getOwnPropertyDescriptors(RaftLog);
-  const spy = vi.spyOn(RaftLog, 'open').mockImplementation((env, workdir, ...rest) => {
+  const { open } = Object.getOwnPropertyDescriptors(RaftLogStore);
+  const spy = vi.spyOn(RaftLogStore, 'open').mockImplementation((env, workdir, ...rest) => {
     env.fs.syncDirectory(workdir);
-    return (open.value as typeof RaftLog.open)(env, workdir, ...rest);
+    return (open.value as typeof RaftLogStore.open)(env, workdir, ...rest);
   });
   onTestFinished(() => spy.mockRestore());
   const { violation } = await runSeed(CLUSTER, 1, { faults: [], stormMs: 1000 });

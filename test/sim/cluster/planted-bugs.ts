@@ -5,7 +5,7 @@
 import { Core } from '../../../src/engine/core.js';
 import { Db } from '../../../src/engine/db.js';
 import { RaftLog as CoreLog } from '../../../src/raft/core/log.js';
-import { RaftLog } from '../../../src/raft/log/raft-log.js';
+import { RaftLogStore } from '../../../src/raft/log/raft-log-store.js';
 import { TIMESTAMP_MIN } from '../../../src/base/time/timestamp.js';
 import { DeduplicationTable } from '../../../src/raftstore/write/deduplication.js';
 import { Proposals } from '../../../src/raftstore/write/proposals.js';
@@ -30,21 +30,21 @@ export interface PlantedBug {
 
 /** A sync counts as done when it begins, if `isHasty` says so of what was written since the last one. */
 function plantHastySyncs(isHasty: (hasEntries: boolean) => boolean): Undo {
-  const withEntries = new WeakSet<RaftLog>();
+  const withEntries = new WeakSet<RaftLogStore>();
   const undoAppend = patch(
-    RaftLog.prototype,
+    RaftLogStore.prototype,
     'append',
     (original) =>
-      function (this: RaftLog, regionId, entries, hardState) {
+      function (this: RaftLogStore, regionId, entries, hardState) {
         if (entries.length > 0) withEntries.add(this);
         original.call(this, regionId, entries, hardState);
       },
   );
   const undoSync = patch(
-    RaftLog.prototype,
+    RaftLogStore.prototype,
     'sync',
     (original) =>
-      function (this: RaftLog) {
+      function (this: RaftLogStore) {
         const hasEntries = withEntries.delete(this);
         const done = original.call(this);
         if (!isHasty(hasEntries)) return done;
@@ -165,10 +165,10 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
           function (this: Store, fromStore, messages) {
             const altered = messages.map((message) => {
               if (message.kind !== 'removal') return message;
-              const peerId = this.regions.peers.get(message.note.regionId)?.region.peerId ?? 0;
-              const memberVersion = Number.MAX_SAFE_INTEGER;
-              const note = { ...message.note, peerId, memberVersion, isRemoved: true };
-              return { ...message, note };
+              const peerId = this.regions.peers.get(message.payload.regionId)?.region.peerId ?? 0;
+              const confVersion = Number.MAX_SAFE_INTEGER;
+              const payload = { ...message.payload, peerId, confVersion, isRemoved: true };
+              return { ...message, payload };
             });
             original.call(this, fromStore, altered);
           },

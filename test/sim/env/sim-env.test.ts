@@ -1,13 +1,13 @@
-/** SimClock, InlineExecutor, createSimEnv. */
+/** SimClock, SimExecutor, createSimEnv. */
 import { describe, expect, it } from 'vitest';
 import { BusyError, CorruptionError } from '../../../src/base/errors.js';
 import {
-  InlineExecutor,
+  SimExecutor,
   RUN_AT_ONCE,
   RUN_MANUALLY,
   randomSteps,
-} from '../../../src/sim/env/inline-executor.js';
-import type { StepPolicy } from '../../../src/sim/env/inline-executor.js';
+} from '../../../src/sim/env/sim-executor.js';
+import type { StepPolicy } from '../../../src/sim/env/sim-executor.js';
 import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { SimClock, SIM_START_MS } from '../../../src/sim/env/sim-clock.js';
@@ -56,7 +56,7 @@ interface CountJob {
 }
 
 /** An executor whose jobs write a line per step, and the lines. */
-function createCounting(policy: StepPolicy): { executor: InlineExecutor; lines: string[] } {
+function createCounting(policy: StepPolicy): { executor: SimExecutor; lines: string[] } {
   const clock = new SimClock();
   const lines: string[] = [];
   function* startJob(job: CountJob): Generator<void, unknown, void> {
@@ -68,10 +68,10 @@ function createCounting(policy: StepPolicy): { executor: InlineExecutor; lines: 
     return { name: job.name };
   }
   const env = { clock, fs: new MemFs(), log: new RecordingLog(() => 0) };
-  return { executor: new InlineExecutor(startJob, env, policy), lines };
+  return { executor: new SimExecutor(startJob, env, policy), lines };
 }
 
-describe('InlineExecutor', () => {
+describe('SimExecutor', () => {
   it('runs a job at once, after the caller has gone on', async () => {
     const { executor, lines } = createCounting(RUN_AT_ONCE);
     const done = executor.run('flush', { name: 'a', steps: 3 });
@@ -137,7 +137,7 @@ describe('InlineExecutor', () => {
     }
     const env = { clock: new SimClock(), fs: new MemFs(), log: new RecordingLog(() => 0) };
     const own: number[] = [];
-    const result = await new InlineExecutor(touch, env).run('flush', { shared, own });
+    const result = await new SimExecutor(touch, env).run('flush', { shared, own });
     expect([shared[0], own, result]).toEqual([5, [], [1]]);
     await expect(executor.run('flush', { f: () => 1 })).rejects.toThrow(/could not be cloned/);
   });

@@ -13,6 +13,7 @@ import { assert } from '../../../base/assert.js';
 import { EMPTY_BYTES } from '../../../base/bytes/bytes.js';
 import type { Clock, Env } from '../../../base/env.js';
 import { hasCode } from '../../../base/errors.js';
+import { SerialQueue } from '../../../base/serial-queue.js';
 import { ABORTED, REQUEST } from '../../../engine/async/async-read.js';
 import type { DiskReads } from '../../../engine/async/disk-reads.js';
 import type { Db } from '../../../engine/db.js';
@@ -101,8 +102,7 @@ export class EmbeddedBackend implements Backend {
   #isRunning = false;
   /** The end of the engine's write stall, which all waiting commands share. */
   #stall: Promise<void> | undefined = undefined;
-  /** Resolves when the last call of `visitKeys` has finished. */
-  #visiting: Promise<void> = Promise.resolve();
+  readonly #visits = new SerialQueue();
 
   /** Called by `openEmbeddedBackend`. `counts` are the key counts of `db`. */
   constructor(env: Env, db: Db, counts: Counts) {
@@ -268,9 +268,7 @@ export class EmbeddedBackend implements Backend {
 
   visitKeys(db: number, visit: (key: Uint8Array) => boolean): Promise<void> {
     // Visits run one at a time, because the keys that many of them collect could exhaust the memory.
-    const visited = this.#visiting.then(() => this.#visitKeys(db, visit));
-    this.#visiting = visited.catch(() => undefined);
-    return visited;
+    return this.#visits.run(() => this.#visitKeys(db, visit));
   }
 
   async #visitKeys(db: number, visit: (key: Uint8Array) => boolean): Promise<void> {

@@ -34,7 +34,7 @@ import {
   OPTIONAL_INDEXES,
   type User,
 } from './schema.js';
-import { TTL_MS_MAX, Writer } from './writer.js';
+import { TTL_MS_MAX, CollectionWriter } from './writer.js';
 
 const CLOCK_FAULTS: readonly FaultKind[] = ['clock', 'leap'];
 const WRITERS = 3;
@@ -184,7 +184,7 @@ interface Shared {
 type Workload = (shared: Shared, env: Env, name: string) => Promise<void>;
 
 async function write({ run, history, isOver }: Shared, env: Env, name: string): Promise<void> {
-  const writer = new Writer(run, env, await openProgram(run, env), history, name);
+  const writer = new CollectionWriter(run, env, await openProgram(run, env), history, name);
   const random = run.world.random(`pauses of ${name}`);
   while (!isOver()) {
     await writer.step();

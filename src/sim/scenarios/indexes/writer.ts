@@ -23,7 +23,7 @@ const KINDS = ['put', 'put', 'put', 'del', 'insert', 'own', 'batch', 'modify', .
 
 const { attempt } = retryOn((error) => isExpected(error) || isStale(error), 50);
 
-export class Writer {
+export class CollectionWriter {
   readonly #run: SimRun;
   readonly #env: Env;
   readonly #program: Program;

@@ -4,7 +4,7 @@
  * or reordered shows, and so does a result that reaches another call. The calls of a writer are numbered from 1.
  */
 import type { DefinedCollection } from '../../../api/database.js';
-import type { Db } from '../../../api/db.js';
+import type { ByteDb } from '../../../api/db.js';
 import { Violation } from '../../violation.js';
 
 interface Person {
@@ -60,7 +60,7 @@ async function refusalOf(write: Promise<unknown>): Promise<string | undefined> {
   }
 }
 
-export const definePeople = (db: Pick<Db, 'define'>, name = 'people'): Promise<People> =>
+export const definePeople = (db: Pick<ByteDb, 'define'>, name = 'people'): Promise<People> =>
   db.define(name, { keyEncoding: 'utf8', valueEncoding: 'json' }) as Promise<People>;
 
 export async function withIndexes(people: People): Promise<People> {

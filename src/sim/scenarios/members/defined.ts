@@ -2,7 +2,7 @@
  * The workload on a defined collection. Each step is a new writer that makes one round of calls (defined-rounds.ts). After some calls, it
  * puts their number into a plain row without awaiting them. Such a *checkpoint* must never be visible before those calls.
  */
-import type { Db } from '../../../api/db.js';
+import type { ByteDb } from '../../../api/db.js';
 import {
   checkIndexes,
   checkResult,
@@ -51,7 +51,7 @@ export class DefinedPipelines implements Workload {
     if (people !== undefined) this.#check(user.db, people, `w${this.#steps}`);
   }
 
-  async audit(db: Db): Promise<void> {
+  async audit(db: ByteDb): Promise<void> {
     if (this.#steps === 0) return;
     const people = await definePeople(db, this.#name);
     for (const writer of this.#writers.keys()) this.#check(db, people, writer);
@@ -88,7 +88,7 @@ export class DefinedPipelines implements Workload {
     return `checkpoint/${this.#name}/${writer}`;
   }
 
-  #check(db: Db, people: People, writer: string): void {
+  #check(db: ByteDb, people: People, writer: string): void {
     const progress = this.#writers.get(writer);
     if (progress === undefined) return;
     const checkpoint = numberOf(db.get(this.#checkpointOf(writer)));

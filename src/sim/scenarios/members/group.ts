@@ -20,8 +20,8 @@ import { isThreadKilled, type Program, SharedMachine } from '../../world/shared-
 import { SharedCounter } from './counter.js';
 import { DefinedPipelines } from './defined.js';
 import { Bulk, DurableRows } from './durable.js';
-import { Pipelines, Registers } from './registers.js';
-import { Bank, Locks, Recorded } from './transactions.js';
+import { Pipelines, MemberRegisters } from './registers.js';
+import { MemberBank, Locks, Recorded } from './transactions.js';
 import { type Excuses, isOfClose, type User, type Workload } from './user.js';
 import { withKeyOfDisk } from '../../world/encryption.js';
 
@@ -190,8 +190,8 @@ export class Group {
     const prefix = `${this.#ended.length}/`;
     const counter = new SharedCounter(prefix);
     const workloads = [
-      ...[counter, new Registers(prefix, this.#run.counts), new Pipelines(prefix)],
-      ...[new Bank(), new Recorded(prefix), new Locks(prefix, this.#plan.writers)],
+      ...[counter, new MemberRegisters(prefix, this.#run.counts), new Pipelines(prefix)],
+      ...[new MemberBank(), new Recorded(prefix), new Locks(prefix, this.#plan.writers)],
       ...[this.#durable, new Bulk(), new DefinedPipelines(this.#ended.length)],
     ];
     return { counter, workloads };

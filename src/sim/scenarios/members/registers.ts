@@ -11,7 +11,7 @@ import { call, isRefusal, type Result, type User, type Workload } from './user.j
 const KEYS = 4;
 const PIPELINE_MAX = 8;
 
-export class Registers implements Workload {
+export class MemberRegisters implements Workload {
   readonly #keys: readonly string[];
   readonly #counts: Counts;
   readonly #history = new History();

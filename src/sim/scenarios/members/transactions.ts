@@ -23,7 +23,7 @@ const isExcused = ({ code }: NokvError, isDisturbed: boolean): boolean =>
   isDisturbed && (code === 'NOKV_CONFLICT' || code === 'NOKV_TIMEOUT');
 
 /** Every transfer pays a fee to one account, so all of them conflict. The balances sum to 0, also after any power loss. */
-export class Bank implements Workload {
+export class MemberBank implements Workload {
   async step(user: User): Promise<void> {
     const { db, random, clock } = user;
     if (random.chance(1, 15)) return this.#holdSnapshot(user);

@@ -1,5 +1,5 @@
 /** A member as the workloads of the scenario `members` see it, and the rules for the errors that its calls may end with. */
-import type { Db } from '../../../api/db.js';
+import type { ByteDb } from '../../../api/db.js';
 import type { Clock } from '../../../base/env.js';
 import { hasCode, NokvError, TransactionDoneError } from '../../../base/errors.js';
 import type { Prng } from '../../../base/prng.js';
@@ -14,7 +14,7 @@ export interface Workload {
   /** Reads synchronously. This may happen between any two steps of the owner. */
   look?(user: User): void;
   /** Checks the whole history against the final state, which a program without `multiProcess` has opened. */
-  audit?(db: Db): Promise<void> | void;
+  audit?(db: ByteDb): Promise<void> | void;
 }
 
 /** The wall times until which faults have lasted, or will last. */
@@ -33,7 +33,7 @@ export interface UserParts {
   /** The name of the process. A process that replaces it has another name, but the same slot. */
   readonly name: string;
   readonly slot: number;
-  readonly db: Db;
+  readonly db: ByteDb;
   readonly clock: Clock;
   readonly random: Prng;
   readonly counts: Counts;

@@ -1,6 +1,6 @@
 /** The last part of the scenario `members`, which checks how long transactions wait: first among the members, and then in one process. */
 import { openBytes } from '../../../api/open-bytes.js';
-import type { Db } from '../../../api/db.js';
+import type { ByteDb } from '../../../api/db.js';
 import type { OpenOptions } from '../../../engine/options.js';
 import type { SimRun } from '../../run.js';
 import { violationOf } from '../../violation.js';
@@ -9,7 +9,7 @@ import { EVENT_KINDS } from '../../world/event-kind.js';
 import type { Program } from '../../world/shared-machine.js';
 import { CALM_MS, type Group } from './group.js';
 
-const waitingProgram = ({ env, process }: Program, db: Db): WaitingProgram => ({
+const waitingProgram = ({ env, process }: Program, db: ByteDb): WaitingProgram => ({
   db,
   clock: env.clock,
   pause: (ms) => process.stall(1000 * ms),

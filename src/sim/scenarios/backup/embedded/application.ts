@@ -2,7 +2,7 @@
  * The processes of an application with an embedded database: one that opens it alone, or two with `multiProcess`. The script of a
  * scenario makes one call at a time in them, and a fault may end the process before any change of the disk.
  */
-import { Db } from '../../../../api/db.js';
+import { ByteDb } from '../../../../api/db.js';
 import { openMember } from '../../../../api/member-db.js';
 import { removeDirectorySteps } from '../../../../backup/restore/restore-directory.js';
 import { restoreWith } from '../../../../backup/restore/restore-workdir.js';
@@ -31,7 +31,7 @@ const LAST_REQUEST_MS = 1000;
 /** A process that has opened the database. */
 export interface Instance {
   readonly program: Program;
-  readonly db: Db;
+  readonly db: ByteDb;
 }
 
 export const isAlive = ({ program }: Instance): boolean => !program.process.isDead;
@@ -187,7 +187,7 @@ export class Application {
     const db = await this.call(program, 'open', (env) =>
       options.multiProcess
         ? openMember(env, WORKDIR, options)
-        : openFor(env, WORKDIR, options, (core) => new Db(env, core.workdir, core.options, core)),
+        : openFor(env, WORKDIR, options, (core) => new ByteDb(env, core.workdir, core.options, core)),
     );
     if (db !== undefined) this.#instances.push({ program, db });
   }

@@ -10,7 +10,7 @@ import type { Application } from './application.js';
 import type { TimelineAudit } from './audit.js';
 import { type Consumer, Follower, Watcher } from './consumers.js';
 import { Pruner } from './pruner.js';
-import { Writer } from './writer.js';
+import { ApplicationWriter } from './writer.js';
 
 /** A seed has one round of each kind for this much of the plan's duration. */
 const ROUNDS_EVERY_MS = 5000;
@@ -24,7 +24,7 @@ export class EmbeddedOperator {
   readonly #app: Application;
   readonly #audit: TimelineAudit;
   readonly #random: Prng;
-  readonly #writer: Writer;
+  readonly #writer: ApplicationWriter;
   readonly #follower: Follower;
   readonly #pruner: Pruner;
   #watcher: Watcher;
@@ -34,7 +34,7 @@ export class EmbeddedOperator {
     this.#app = app;
     this.#audit = audit;
     this.#random = run.world.random('operator');
-    this.#writer = new Writer(run, app);
+    this.#writer = new ApplicationWriter(run, app);
     this.#follower = new Follower(run, app);
     this.#watcher = new Watcher(run, app);
     this.#pruner = new Pruner(run, app, audit);

@@ -1,5 +1,5 @@
 /** The writes of the application: batches, ingests, and calls that fail after they may have used up sequence numbers. */
-import type { Db } from '../../../../api/db.js';
+import type { ByteDb } from '../../../../api/db.js';
 import type { Env } from '../../../../base/env.js';
 import type { Prng } from '../../../../base/prng.js';
 import { TableWriter } from '../../../../engine/external/table-writer.js';
@@ -15,7 +15,7 @@ import type { Write } from './timeline.js';
 import { EXTERNAL_TABLES } from '../../../world/encryption.js';
 
 type Operation = { type: 'put'; key: string; value: string } | { type: 'del'; key: string };
-type Apply = (db: Db, write: Write, env: Env) => Promise<unknown>;
+type Apply = (db: ByteDb, write: Write, env: Env) => Promise<unknown>;
 
 interface WriteOptions {
   readonly mayFail?: boolean;
@@ -31,7 +31,7 @@ export const operationsOf = (write: Write): Operation[] =>
 const applyBatch: Apply = (db, write) => db.batch(operationsOf(write));
 
 /** All methods throw Violation. */
-export class Writer {
+export class ApplicationWriter {
   readonly #run: SimRun;
   readonly #app: Application;
   readonly #random: Prng;

@@ -100,7 +100,7 @@ interface PlacedSlot {
   readonly dataStart: number;
 }
 
-export class RaftLog {
+export class RaftLogStore {
   readonly #env: LogEnv;
   readonly #directory: string;
   readonly #options: RaftLogOptions;
@@ -167,7 +167,7 @@ export class RaftLog {
     workdir: string,
     synced: LogPosition | undefined,
     options: RaftLogOptions = DEFAULT_RAFT_LOG_OPTIONS,
-  ): Promise<RaftLog> {
+  ): Promise<RaftLogStore> {
     const { fs, host } = env;
     const directory = fs.join(workdir, RAFT_DIRECTORY);
     if (fs.stat(directory) === undefined) {
@@ -178,7 +178,7 @@ export class RaftLog {
     for (const path of replayed.torn) fs.remove(path);
     const last = replayed.segments.at(-1);
     if (last !== undefined) await finishSegment(env, last);
-    const log = new RaftLog(env, directory, options, replayed.segments);
+    const log = new RaftLogStore(env, directory, options, replayed.segments);
     // A segment that the engine has not recorded was never used. An interrupted open or rotation leaves such a segment behind.
     // If the recorded segment is gone, the log has freed it after a failed rotation, and has gone on in the next one.
     const used =

@@ -1,14 +1,14 @@
 /** The executor of simulations and tests, with step policies under which writes interleave with jobs in the same way in every run. */
 import type { JobEnv } from '../../base/env.js';
 import { Prng } from '../../base/prng.js';
-import { InlineExecutor as Executor, type StepPolicy } from '../../env/workers/inline-executor.js';
+import { InlineExecutor, type StepPolicy } from '../../env/workers/inline-executor.js';
 import type { StartJob } from '../../env/workers/job-channel.js';
 import { onWorkerThread } from './worker-thread.js';
 
 export { RUN_AT_ONCE, type StepPolicy } from '../../env/workers/inline-executor.js';
 
 /** Runs each step of a job as the work of another thread, where a blocking sync is allowed. */
-export class InlineExecutor extends Executor {
+export class SimExecutor extends InlineExecutor {
   constructor(startJob: StartJob, env: JobEnv, policy?: StepPolicy) {
     super(
       function* (job, jobEnv) {

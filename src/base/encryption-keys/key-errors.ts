@@ -1,5 +1,5 @@
 /** The errors for keys that do not fit a workdir or a backup target. */
-import { NokvError } from './errors.js';
+import { NokvError } from '../errors.js';
 import { KEY_FLAGS } from './key-names.js';
 import type { KeyOption } from './key-types.js';
 

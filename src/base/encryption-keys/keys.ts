@@ -2,9 +2,9 @@
  * Moves the user's keys from options into an Env. A *place* is a workdir or a backup target. Plain databases load this file too, whereas
  * the code in crypto/ is loaded only once a key is in use (FEATURES in scripts/build/node.mjs).
  */
-import { parseKeys } from './crypto/secret-key.js';
-import type { Env } from './env.js';
-import { NokvError } from './errors.js';
+import { parseKeys } from '../crypto/secret-key.js';
+import type { Env } from '../env.js';
+import { NokvError } from '../errors.js';
 import { KEY_OPTIONS } from './key-names.js';
 import type { KeyOption, Keys } from './key-types.js';
 

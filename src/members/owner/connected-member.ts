@@ -29,7 +29,7 @@ const PAUSE_BYTES = 32 * MIB;
 const OPEN_BYTES_MAX = 2 * PAUSE_BYTES + REQUEST_BYTES_MAX + ITEM_BYTES * REQUEST_ITEMS_MAX;
 
 /** An open request. */
-export interface Asked {
+export interface OpenRequest {
   readonly id: number;
   /** Its estimated memory. */
   readonly bytes: number;
@@ -41,9 +41,9 @@ export interface Step {
   run(): boolean;
 }
 
-export class Peer {
+export class ConnectedMember {
   readonly channel: Channel;
-  readonly member: string;
+  readonly memberId: string;
   readonly sinceMs: number;
   /** The protocol version of this connection. */
   readonly version: number;
@@ -63,14 +63,14 @@ export class Peer {
   constructor(
     channel: Channel,
     connection: Connection,
-    member: string,
+    memberId: string,
     sinceMs: number,
     version: number,
   ) {
     this.version = version;
     this.channel = channel;
     this.#connection = connection;
-    this.member = member;
+    this.memberId = memberId;
     this.sinceMs = sinceMs;
   }
 
@@ -80,16 +80,16 @@ export class Peer {
 
   receiptKey(slot: number): Uint8Array {
     return (this.#receiptKeys[slot] ??= Buffer.from(
-      receiptPrefixOf(this.member) + slot.toString(36),
+      receiptPrefixOf(this.memberId) + slot.toString(36),
     ));
   }
 
   /** Accounts for a request until it is answered. @throws NokvError NOKV_REFUSED if the member exceeds its limits */
-  open(id: number, messageBytes: number, items: number): Asked {
-    const asked = { id, bytes: REQUEST_BYTES + messageBytes + ITEM_BYTES * items };
-    this.#charge(asked.bytes);
+  open(id: number, messageBytes: number, items: number): OpenRequest {
+    const openRequest = { id, bytes: REQUEST_BYTES + messageBytes + ITEM_BYTES * items };
+    this.#charge(openRequest.bytes);
     if (this.#openBytes > OPEN_BYTES_MAX) throw violation('too many open requests');
-    return asked;
+    return openRequest;
   }
 
   /** Accounts for a turn, which takes `bytes` of memory, until `endTurn`. */
@@ -119,7 +119,7 @@ export class Peer {
     else this.#connection.resume();
   }
 
-  succeed({ id, bytes }: Asked, seq = 0, value: Uint8Array = EMPTY_BYTES): void {
+  succeed({ id, bytes }: OpenRequest, seq = 0, value: Uint8Array = EMPTY_BYTES): void {
     const writer = this.channel.begin(KIND_RESULT);
     writer.varint(id);
     writer.varint(seq);
@@ -127,16 +127,16 @@ export class Peer {
     this.#charge(-bytes);
   }
 
-  fail(asked: Asked, error: unknown): void {
-    writeFailure(this.#beginFailure(asked, false), error);
+  fail(openRequest: OpenRequest, error: unknown): void {
+    writeFailure(this.#beginFailure(openRequest, false), error);
   }
 
   /** With `hasTurn`, the member now holds a reservation that has the id of the request. */
-  failWithConflict(asked: Asked, conflict: Conflict, hasTurn: boolean): void {
-    writeConflict(this.#beginFailure(asked, hasTurn), conflict);
+  failWithConflict(openRequest: OpenRequest, conflict: Conflict, hasTurn: boolean): void {
+    writeConflict(this.#beginFailure(openRequest, hasTurn), conflict);
   }
 
-  #beginFailure({ id, bytes }: Asked, hasTurn: boolean): ByteWriter {
+  #beginFailure({ id, bytes }: OpenRequest, hasTurn: boolean): ByteWriter {
     this.#charge(-bytes);
     const writer = this.channel.begin(KIND_FAILURE);
     writer.varint(id);
