@@ -100,7 +100,7 @@ export default class Export extends BaseCommand<typeof Export> {
     if (out !== undefined && CSV_NAME.test(out)) {
       this.caution(
         `the export writes JSON Lines, which a spreadsheet cannot read. Give --out ${shellWord(out.replace(CSV_NAME, '.jsonl'))}; ` +
-          'docs/guides/application-data.md shows how to convert that file to CSV',
+          'docs/guides/import-export.md shows how to convert that file to CSV',
       );
     }
     if (this.flags['skip-damaged']) return this.#salvage(out);

@@ -2,7 +2,7 @@ import { string } from '@oclif/core/args';
 import { NokvError } from '../base/errors.js';
 import { BaseCommand } from '../cli/command/base-command.js';
 import { encodingFlags, jsonEncodingsOf } from '../cli/flags/app-flags.js';
-import { csvFlags, FORMAT_HEAD_BYTES, importFormatOf } from '../cli/flags/csv-flags.js';
+import { csvFlags, FORMAT_HEAD_BYTES, importFormatOf, needsHead } from '../cli/flags/csv-flags.js';
 import {
   amongFilesFlag,
   columnFamilyFlag,
@@ -29,12 +29,13 @@ import { EncodingGuard } from '../transfer/app-data/encoding-guard.js';
 import { openRowCodec } from '../transfer/app-data/open-view.js';
 import { type ImportInput, openImportInput } from '../transfer/app-data/import-input.js';
 import { checkRedisRows } from '../transfer/check-redis-rows.js';
+import type { ImportMerge } from '../transfer/app-data/import-merge.js';
 import type { ImportPreview } from '../transfer/app-data/import-preview.js';
 import { canonicalLines } from '../transfer/lines/canonical-lines.js';
 import { openRowsToWrite } from '../transfer/rows/open-rows.js';
 import { START, type ImportPosition } from '../transfer/import-position.js';
 import { importLines, type ImportResult } from '../transfer/import.js';
-import type { RowStore } from '../transfer/rows/row-store.js';
+import type { RowStore, RowWrite } from '../transfer/rows/row-store.js';
 
 /** The maximum number of invalid lines to report. The rest are counted. */
 const BAD_LINES_NAMED_MAX = 10;
@@ -69,10 +70,11 @@ export default class Import extends BaseCommand<typeof Import> {
     'expires_at in milliseconds since 1970. A value may also be a JSON object or array. Expired rows are skipped and counted. A ' +
     'missing database is created.\n\n' +
     'In CSV or in lines of other JSON objects, --key-column names the key, and the value is an object of all columns. Cells stay ' +
-    'text unless --column-type says otherwise. The delimiter and the charset are detected. See docs/guides/application-data.md.\n\n' +
+    'text unless --column-type says otherwise. The delimiter and the charset are detected. See docs/guides/import-export.md.\n\n' +
     'With --collection, the command first compares the start of the file with the stored rows and the indexes. It warns of missing ' +
     'columns, and of columns and keys whose case or type differs. It names the fix, and then imports the file as it is, so run it with ' +
-    '--dry-run first. A row replaces the whole stored row with its key, unless you give --merge.\n\n' +
+    '--dry-run first. A row replaces the whole stored row with its key, unless you give --merge. A merge warns of the fields and rows ' +
+    'that it adds, and of the values that it blanks or drops. --update-only, --omit-empty and --deep prevent these.\n\n' +
     'Each batch is recorded with its position in the file. After an interruption, a full disk or kill -9, the same command resumes ' +
     'from there. An invalid line stops the import with status 2 and its line number; the rows before it stay written. If those rows ' +
     'have been deleted or changed since, a resumed import writes the rest and then fails; --restart writes them again.\n\n' +
@@ -89,6 +91,7 @@ export default class Import extends BaseCommand<typeof Import> {
     '<%= config.bin %> import products.csv --key-column sku --column-type price=number --collection products --workdir ./data',
     '<%= config.bin %> import users.csv --key-column id --column-type joined=date --date-order dmy --collection users --workdir ./data',
     '<%= config.bin %> import names.csv --key-column id --collection users --merge --dry-run --workdir ./data',
+    '<%= config.bin %> import moves.csv --key-column id --collection users --update-only --deep --omit-empty --workdir ./data',
   ];
   static override args = {
     file: string({ description: 'the file to read; - means standard input', required: true }),
@@ -117,6 +120,16 @@ export default class Import extends BaseCommand<typeof Import> {
         'with --collection, keep the expiry time of a stored row, and its fields that the file lacks',
       env: 'NOKV_IMPORT_MERGE',
     }),
+    deep: toggle({
+      description:
+        'in a merge, keep the other fields of nested objects, and read a column such as address.zip as a path',
+      env: 'NOKV_IMPORT_DEEP',
+    }),
+    'update-only': toggle({
+      description:
+        'like --merge, but create no row, do not write the key column, and refuse a column that no stored row has',
+      env: 'NOKV_IMPORT_UPDATE_ONLY',
+    }),
     'dry-run': toggle({
       description:
         'with --collection, check the file, print the warnings and count new and replaced rows, but write nothing',
@@ -129,6 +142,7 @@ export default class Import extends BaseCommand<typeof Import> {
   #badLines = 0;
   #defined: DefinedImport | undefined;
   #preview: ImportPreview | undefined;
+  #merge: ImportMerge | undefined;
 
   override async run(): Promise<ImportSummary> {
     let source = await openSource('import', this.args.file, this.signal);
@@ -136,15 +150,14 @@ export default class Import extends BaseCommand<typeof Import> {
     try {
       const { flags } = this;
       let head: Buffer = Buffer.alloc(0);
-      // Only these flags leave the format open. Other imports create their database before they wait for a pipe.
-      if ((flags['key-column'] ?? flags['value-column']) !== undefined)
-        [head, source] = await peeked(source, FORMAT_HEAD_BYTES);
+      if (needsHead(flags)) [head, source] = await peeked(source, FORMAT_HEAD_BYTES);
       const known = await flagsOfImport(flags);
       input = await this.#openInput(source, head, known);
       const store = flags['dry-run']
         ? await openRowsToPreview(flags, (text) => this.caution(text))
         : await openRowsToWrite(flags, flags.options, {
             amongFiles: flags['among-files'],
+            ...(flags['update-only'] && { createIfMissing: false }),
             ...durabilityOption(flags.durability),
           });
       try {
@@ -152,7 +165,7 @@ export default class Import extends BaseCommand<typeof Import> {
         const result = await this.#import(store, source, input, known);
         const summary = summaryOf(result, performance.now() - startMs);
         const leftOut = flags['skip-bad'] ? 0 : (this.#defined?.leftOut ?? 0);
-        if (leftOut === 0) refuseIfAllBad(summary, source.name);
+        if (leftOut === 0) refuseIfAllBad(summary, source.name, flags['update-only']);
         if (this.#preview !== undefined) return this.#reportPreview(this.#preview, summary);
         this.#print(summary);
         if (leftOut > 0) this.failWith(refusedByIndexes(source.name, leftOut));
@@ -197,10 +210,10 @@ export default class Import extends BaseCommand<typeof Import> {
     let needsComparison = flags.collection !== undefined && flags.isDefinitionDenied !== true;
     this.#defined = await this.#openDefined(store, source.name);
     try {
-      const { options, preview } = await openCollectionImport(store, flags, (text) =>
+      const { options, preview, merge } = await openCollectionImport(store, flags, input, (text) =>
         this.caution(text),
       );
-      this.#preview = preview;
+      [this.#preview, this.#merge] = [preview, merge];
       return await importLines(store, input.lines, {
         ...input.options,
         source: source.name,
@@ -213,11 +226,10 @@ export default class Import extends BaseCommand<typeof Import> {
         signal: this.signal,
         checkBatch: async (operations) => {
           isChecked ||= await guard.check('import', operations);
+          await merge?.columns?.check(operations, this.signal);
           if (needsComparison && operations.length > 0) {
             needsComparison = false;
-            const { compareImport } = await import('../transfer/app-data/import-comparison.js');
-            for (const text of await compareImport(store, flags, input, operations))
-              this.caution(text);
+            await this.#compare(store, flags, input, operations);
           }
           await checkRedisRows(store, operations);
           await mustStayPlain();
@@ -238,7 +250,21 @@ export default class Import extends BaseCommand<typeof Import> {
       });
     } finally {
       meter.stop();
+      // The rows before a failure stay written, so their warnings are due too.
+      for (const text of this.#merge?.report.warnings() ?? []) this.caution(text);
     }
+  }
+
+  async #compare(
+    store: RowStore,
+    flags: ImportFlags,
+    input: ImportInput,
+    writes: readonly RowWrite[],
+  ): Promise<void> {
+    const { compareImport } = await import('../transfer/app-data/import-comparison.js');
+    const { warnings, sample } = await compareImport(store, flags, input, writes);
+    for (const text of warnings) this.caution(text);
+    if (this.#merge !== undefined) this.#merge.report.sample = sample;
   }
 
   /** Only an import without --collection can name the stored keys of a defined collection. */
@@ -270,7 +296,7 @@ export default class Import extends BaseCommand<typeof Import> {
     const { newRows, replacedRows } = preview;
     const parts = [
       formatCountOf(newRows, 'new row'),
-      formatCountOf(replacedRows, this.flags.merge ? 'merged row' : 'replaced row'),
+      formatCountOf(replacedRows, this.#merge !== undefined ? 'merged row' : 'replaced row'),
       ...leftOutParts(summary),
     ];
     this.log(`${parts.join(', ')} (dry run, nothing was written)`);
@@ -346,13 +372,15 @@ function leftOutParts({ bad_lines, expired_rows }: ImportSummary): string[] {
 }
 
 /** An import with --skip-bad that has found no row at all has most likely read the file in the wrong way. */
-function refuseIfAllBad({ total }: ImportSummary, source: string): void {
+function refuseIfAllBad({ total }: ImportSummary, source: string, isUpdateOnly: boolean): void {
   if (total.bad_lines === 0 || total.rows + total.expired_rows > 0) return;
   throw new NokvError(
     'NOKV_INVALID',
     `Cannot import ${source}: it has ${formatCountOf(total.bad_lines, 'bad line')} and no row`,
     {
-      hint: 'Check --format and --key-column. Without --skip-bad, the error names the problem of the first line',
+      hint: isUpdateOnly
+        ? 'Check --key-column, and the type and the case of the keys'
+        : 'Check --format and --key-column. Without --skip-bad, the error names the problem of the first line',
       details: { source, bad_lines: total.bad_lines },
     },
   );

@@ -36,7 +36,8 @@ export default class Put extends BaseCommand<typeof Put> {
   static override description =
     'The value replaces the whole row, and its expiry time. With --merge, the value is an object with the top-level fields to change. ' +
     'The other fields keep their values and types, and the row keeps its expiry time unless you give --ttl. A merge is atomic, and ' +
-    'exits with status 3 if the row does not exist.\n\n' +
+    'exits with status 3 if the row does not exist. It replaces a nested object as a whole, and names the fields that this drops. ' +
+    'With --deep, it merges nested objects too.\n\n' +
     'On a terminal, the command says when it has created a collection or dropped fields of a row.';
   static override examples = [
     '<%= config.bin %> put user:42 Ada --workdir ./data --create',
@@ -44,6 +45,7 @@ export default class Put extends BaseCommand<typeof Put> {
     '<%= config.bin %> put image:1 --value-file ./photo.jpg --workdir ./data',
     `<%= config.bin %> put ada '{"born":1815}' --collection users --value-encoding json --workdir ./data`,
     `<%= config.bin %> put ada '{"city":"London"}' --merge --collection users --value-encoding json --workdir ./data`,
+    `<%= config.bin %> put ada '{"address":{"city":"Rome"}}' --merge --deep --collection users --value-encoding json --workdir ./data`,
   ];
   static override args = {
     key: string({ description: 'the key', required: true }),
@@ -62,6 +64,11 @@ export default class Put extends BaseCommand<typeof Put> {
     merge: toggle({
       description: 'change only the given top-level fields of an existing row',
       env: 'NOKV_PUT_MERGE',
+    }),
+    deep: toggle({
+      description:
+        'with --merge, keep the other fields of nested objects, and read a name such as address.zip as a path',
+      env: 'NOKV_PUT_DEEP',
     }),
     ttl: durationFlag({
       description:
@@ -84,6 +91,10 @@ export default class Put extends BaseCommand<typeof Put> {
     // Bad input is reported before a database is created.
     const plain = await this.#row(flags);
     const ttlMs = flags.ttl === undefined ? undefined : checkedTtl(flags.ttl);
+    if (flags.deep && !flags.merge)
+      throw new NokvError('NOKV_INVALID', 'Cannot use --deep: it applies only to a merge', {
+        hint: 'Give --merge too',
+      });
     if (flags.merge && flags['column-family'] !== 'default') {
       throw new NokvError(
         'NOKV_INVALID',
@@ -106,8 +117,14 @@ export default class Put extends BaseCommand<typeof Put> {
       await new EncodingGuard(rows, known).check('put', [{ key: storedKey, value }]);
       if (flags.merge) {
         const { mergeRow } = await import('../transfer/app-data/merge-row.js');
-        const merged = await mergeRow(rows, known, { key: storedKey, value, ttlMs });
-        return { key, bytes: merged.length };
+        const merged = await mergeRow(rows, known, {
+          key: storedKey,
+          value,
+          ttlMs,
+          isDeep: flags.deep,
+        });
+        for (const note of merged.notes) this.note(note);
+        return { key, bytes: merged.value.length };
       }
       const notes = await this.#notes(rows, known, storedKey, value);
       const options = {

@@ -35,3 +35,11 @@ export interface ObjectFields {
   /** Default: the whole object is the value. */
   readonly valueField?: string | undefined;
 }
+
+/** What is known in advance about the fields of a file whose whole records become the values. */
+export interface FileFields {
+  /** The names in the header of a CSV file. JSON objects have none. */
+  readonly header: readonly string[];
+  /** The fields that also hold the key, as the file spells them. */
+  readonly keyFields: readonly string[];
+}

@@ -48,6 +48,11 @@ const PUBLISH_COLLECTIONS = 100;
 /** Returns the write of the checkpoint after the first `count` rows of a batch, of which `refused` were left out. */
 export type CheckpointAfter = (count: number, refused: number) => RowWrite | undefined;
 
+/** True if a row that `writeRows` has refused ends the import. A line that finds no row to update is always left out. */
+export function stopsImport(refusal: NokvError, isSkipping: boolean): boolean {
+  return !isSkipping && refusal.code !== 'NOKV_NOT_FOUND';
+}
+
 export interface ImportOptions {
   /** The name of the source. An interrupted import of the same name is resumed. */
   readonly source: string;
@@ -78,7 +83,7 @@ export interface ImportOptions {
   readonly checkBatch?: (operations: readonly RowWrite[]) => Promise<void>;
   /**
    * Writes the rows of each batch in place of the store, which then gets only the checkpoints. It resolves to the errors of the rows that
-   * it has refused, by their positions. Unless `isSkipping`, it writes no row after a refused one. A refused row is an invalid line.
+   * it has refused, by their positions. It writes no row after one for which `stopsImport` holds. A refused row is an invalid line.
    * It may write checkpoints within the batch, atomically with its rows.
    */
   readonly writeRows?: (
@@ -504,17 +509,19 @@ class ImportRun {
       });
     };
     const refusals = await writeRows(this.#operations.splice(0), isSkippingBad, checkpointAfter);
+    let leftOut = 0;
     for (const [i, { line, before }] of origins.entries()) {
       const cause = refusals.get(i);
       if (cause === undefined) continue;
       const problem = cause.message.replace(/^Cannot/, 'cannot');
-      if (isSkippingBad) {
+      if (!stopsImport(cause, isSkippingBad)) {
+        leftOut++;
         this.#rows--;
         this.#bad++;
         this.#leaveOut(line, problem);
         continue;
       }
-      this.#position = before;
+      this.#position = { ...before, rows: before.rows - leftOut, bad: before.bad + leftOut };
       const code = hasCode(cause, 'NOKV_DUPLICATE') ? 'NOKV_DUPLICATE' : 'NOKV_INVALID';
       this.refusal = new NokvError(code, `Cannot import line ${line} of ${source}: ${problem}`, {
         hint: badLineHint(this.#options),

@@ -311,7 +311,11 @@ it('an import warns of a column that is named like the path of an index', async 
     '--key-column id --column-type address=json --merge --quiet',
     file,
   );
-  expect([nested.status, nested.stderr]).toEqual([0, '']);
+  // The only warnings are those of the merge, because the rows have neither field yet.
+  expect([nested.status, nested.stderr.match(/warning: \w+ \w+/g)]).toEqual([
+    0,
+    ['warning: the merge', 'warning: the merge'],
+  ]);
 });
 
 it('reads beside a program that holds the workdir', async () => {

@@ -1,4 +1,4 @@
-/** `nokv import --collection` with --merge, --dry-run and --omit-empty, and its warnings of lost fields. */
+/** `nokv import --collection` with --merge, --deep, --update-only, --dry-run and --omit-empty, and its warnings. */
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
@@ -36,7 +36,8 @@ async function shop(shape: Shape, isDefined: boolean) {
     writeFileSync(file, `${lines.join('\n')}\n`);
     const all = `--collection users --key-encoding utf8 --value-encoding msgpack --key-column id ${flags}`;
     const answer = await runInProcess(Import, [file, ...all.trim().split(' '), ...target]);
-    return { ...answer, stderr: answer.stderr.replace(/\s+/g, ' ') };
+    const messages = answer.stderr.replace(/^(Checking|Importing): .*\n/gm, '');
+    return { ...answer, stderr: messages.replace(/\s+/g, ' ') };
   };
   const rows = (): Promise<Record<string, Row>> =>
     withUsers(async (users) => {
@@ -100,6 +101,36 @@ describe.each(SHAPES.flatMap((shape) => [[shape, true] as const, [shape, false] 
         a: { ...userOf('a'), name: 'Ada' },
         b: 'text',
         c: { ...userOf('c'), name: 'Cy' },
+      });
+    });
+
+    it('--update-only --deep changes nested fields, and adds no row and no key column', async () => {
+      const { run, rows, withUsers } = await shop(shape, isDefined);
+      await withUsers((users) => users.put('b', { email: 'b@x', to: { street: 'Main', zip: 1 } }));
+      const before = await rows();
+      const lines = ['ID,to.zip', 'Total,9', 'b,2'];
+      const flags = '--update-only --deep --column-type to.zip=number';
+      const stderr = 'left out line 2: there is no row with its key ';
+      expect(await run(lines, `${flags} --dry-run`)).toEqual({
+        status: 0,
+        stdout: '0 new rows, 1 merged row, 1 bad line left out (dry run, nothing was written)\n',
+        stderr,
+      });
+      for (const bad of [
+        await run(lines, '--update-only'),
+        await run(['id,name,to.zap', 'b,Bob,'], `--update-only --deep --omit-empty`),
+      ])
+        expect(bad).toMatchObject({
+          status: 2,
+          stderr: expect.stringMatching(
+            /no stored row has the field "to.z.p".*(--deep|mean "to.zip")/,
+          ) as string,
+        });
+      expect(await rows()).toEqual(before);
+      expect(await run(lines, flags)).toMatchObject({ status: 0, stderr });
+      expect(await rows()).toStrictEqual({
+        ...before,
+        b: { email: 'b@x', to: { street: 'Main', zip: 2 } },
       });
     });
 
@@ -211,14 +242,151 @@ it('a dry run creates no database, and the flags refuse what they cannot do', as
   for (const flags of [
     '--merge',
     '--dry-run',
+    '--update-only',
+    '--collection users --deep',
     '--collection users --merge --column-family lock',
     '--omit-empty --empty-as-null',
     '--omit-empty --value-column name',
   ])
     expect((await run(flags)).status, flags).toBe(2);
+  expect((await run('--collection users --update-only')).status).toBe(3);
   expect(existsSync(join(home, 'db'))).toBe(false);
   // This variable belongs to other commands, and a script that sets it has always imported.
   vi.stubEnv('NOKV_DRY_RUN', 'true');
   onTestFinished(() => void vi.unstubAllEnvs());
   expect((await run('--collection users')).stdout).toMatch(/^1 row/);
+});
+
+describe('the warnings of a merge', () => {
+  const ROW = { name: 'Ada', seats: 5, to: { street: 'Main', zip: 'A1' } };
+
+  it.each<[string, string[], string, RegExp, Row]>([
+    [
+      'a dotted header',
+      ['id,to.zip', 'a,B2'],
+      '',
+      /"to.zip" in 1 row at the top level.* Give --deep/,
+      { 'to.zip': 'B2' },
+    ],
+    [
+      'a header in another case',
+      ['id,Name', 'a,Al'],
+      '',
+      /"Name" in 1 row. An added field stays.* --update-only/,
+      { Name: 'Al' },
+    ],
+    [
+      'a misspelt header',
+      ['id,nmae', 'a,Al', 'a,Al'],
+      '',
+      /"nmae" in 1 row. An added field stays.* --update-only/,
+      { nmae: 'Al' },
+    ],
+    [
+      'the key column',
+      ['id,name', 'a,Al'],
+      '',
+      /key column as a field: "id" in 1 row.* Give --update-only/,
+      { name: 'Al' },
+    ],
+    [
+      'empty cells',
+      ['id,name,seats', 'a,,'],
+      '--column-type seats=number',
+      /empty cells: "name" in 1 row, "seats" in 1 row. Give --omit-empty/,
+      { name: '', seats: null },
+    ],
+    [
+      'a partial object',
+      ['id,to', 'a,"{""zip"":""B2""}"'],
+      '--column-type to=json',
+      /nested fields: "to.street" in 1 row. Give --deep/,
+      { to: { zip: 'B2' } },
+    ],
+    [
+      'a line of totals',
+      ['id,name', 'a,Al', 'Total,1'],
+      '',
+      /1 row with a new key: Total\..* Give --update-only/,
+      { name: 'Al' },
+    ],
+    [
+      'the type of a nested field',
+      ['id,to.zip', 'a,7'],
+      '--deep --column-type to.zip=number',
+      /"to.zip" has numbers, but the stored rows have text/,
+      { to: { street: 'Main', zip: 7 } },
+    ],
+  ])(
+    'name %s, in the dry run too, and the rows are written',
+    async (_, lines, flags, warning, changed) => {
+      const { run, rows, withUsers } = await shop('a workdir', false);
+      await withUsers(async (users) => {
+        await users.clear();
+        await users.put('a', ROW);
+      });
+      for (const mode of ['--merge --dry-run', '--merge']) {
+        const { status, stderr } = await run(lines, `${mode} ${flags}`);
+        expect([status, stderr]).toEqual([0, expect.stringMatching(warning)]);
+        expect(stderr).not.toContain('import it again');
+      }
+      expect((await rows())['a']).toStrictEqual({ ...ROW, id: 'a', ...changed });
+    },
+  );
+
+  it('cover the lines after the first batch, and spare a field that other rows have', async () => {
+    const { run, withUsers } = await shop('a workdir', false);
+    await withUsers((users) => users.put('c', { ...userOf('c'), note: 'n' }));
+    const filler = Array.from({ length: 100 }, () =>
+      JSON.stringify({ id: 'a', note: 'x'.repeat(1000), name: null }),
+    );
+    expect((await run(filler, '--merge --dry-run')).stderr).toBe('');
+    const lines = [...filler, '{"id":"b","nmae":"Bob"}'];
+    expect((await run(lines, '--merge --dry-run')).stderr).toContain('"nmae" in 1 row');
+    expect((await run(lines, '--update-only')).stderr).toContain(
+      'no stored row has the field "nmae"',
+    );
+  });
+});
+
+it('--update-only finds a rare field, fails if no key matches, and resumes after the lines that it left out', async () => {
+  const { run, rows, withUsers } = await shop('a workdir', true);
+  await withUsers((users) =>
+    users.batch(
+      Array.from({ length: 600 }, (_, i) => ({
+        type: 'put',
+        key: `u${i}`,
+        value: { email: `${i}`, ...(i === 400 && { rare: 'r' }) },
+      })),
+    ),
+  );
+  expect(await run(['id,rare', 'a,yes'], '--update-only')).toMatchObject({ status: 0, stderr: '' });
+  expect((await run(['id,name', 'A,Ada'], '--update-only')).status).toBe(2);
+  const lines = ['id,email', 'x,x@x', 'a,ada@x', 'y,y@x', 'b,c@x', 'c,cy@x'];
+  expect((await run(lines, '--update-only --restart')).status).toBe(9);
+  const resumed = await run(lines.with(4, 'b,bob@x'), '--update-only --json');
+  expect(JSON.parse(resumed.stdout)).toMatchObject({
+    data: { rows: 2, total: { rows: 3, bad_lines: 2 } },
+  });
+  const after = await rows();
+  expect(['a', 'b', 'c', 'x', 'y'].map((key) => after[key]?.['email'])).toEqual([
+    'ada@x',
+    'bob@x',
+    'cy@x',
+    undefined,
+    undefined,
+  ]);
+});
+
+it('refuses the flags of CSV for JSON Lines, unless the user describes the cells', async () => {
+  const { run, rows } = await shop('a workdir', false);
+  const before = await rows();
+  for (const flags of ['--merge --omit-empty', '--column-type name=text'])
+    expect(await run(['{"id":"a","name":""}'], flags)).toMatchObject({
+      status: 2,
+      stderr: expect.stringMatching(/applies only to CSV, and .* has lines of JSON/) as string,
+    });
+  expect(await rows()).toEqual(before);
+  expect((await run(['{"a":1}\tn'], '--columns data,id --column-type data=json')).status).toBe(0);
+  expect((await rows())['n']).toEqual({ data: { a: 1 }, id: 'n' });
 });

@@ -5,6 +5,7 @@ import {
   FILTER_LENGTH_MAX,
   rowFilter,
 } from '../../src/transfer/filter/row-filter.js';
+import { viewFilter } from '../../src/transfer/filter/view-filter.js';
 
 const ROW = {
   cents: -5,
@@ -168,4 +169,46 @@ it('ends on cyclic and very deep rows', () => {
   let deep: unknown = 'x';
   for (let i = 0; i < 100_000; i++) deep = [deep];
   expect([finds('x', { deep }), holds('deep=x', { deep })]).toEqual([true, true]);
+});
+
+it.each([
+  ['.=2026-01-31T12:00:00Z', '2026-01-31T12:00:00.000Z', true],
+  ['.=2026-01-31 14:00+02:00', '2026-01-31T12:00:00.000Z', true],
+  ['.={"$date":"2026-01-31T12:00:00Z"}', '2026-01-31T12:00:00.000Z', true],
+  ['.=2026-01-31T12:00:00Z', '2026-01-31 13:00:00+01', true],
+  ['.=2026-01-31T12:00:00Z', '2026-01-31T17:30:00.000000+0530', true],
+  ['.>2026-01-31T12:00:00Z', '2026-01-31T12:00:00.000001Z', true],
+  ['.<2026-01-31T12:00:00Z', '2026-01-31T13:00:00+02:00', true],
+  ['.!=2026-01-31T12:00:00Z', '2026-01-31T12:00:00.000Z', false],
+  // A day, quoted text, a field without a zone and an impossible time are compared as text.
+  ['.>=2026-01-31', '2026-01-31T00:30:00+02:00', true],
+  ['.=2026-01-31', '2026-01-31T00:00:00.000Z', false],
+  ['.=2026-01-31', '2026-01-31', true],
+  ['.="2026-01-31T12:00:00Z"', '2026-01-31T12:00:00.000Z', false],
+  ['.<2026-01-31T12:00:00+02:00', '2026-01-31T11:00:00', true],
+  ['.<2026-03-01T00:00:00Z', '2026-02-30T12:00:00Z', true],
+])('%s for the text %s is %s', (condition, value, expected) => {
+  expect(holds(condition, value)).toBe(expected);
+});
+
+it('compares a number with text that spells a number, but only in Redis keys', () => {
+  const values = ['9', '30', '100', '18.0', '-2e1', '030', ' 30', '', 'old', '9007199254740993'];
+  const found = (condition: string, flags: object = { redis: true }): string[] =>
+    values.filter((age) =>
+      viewFilter({ ...flags, where: [condition] })?.('key', new Map([['age', age]])),
+    );
+  expect(found('age>18')).toEqual(['30', '100', '9007199254740993']);
+  expect(found('age<=18', { 'redis-db': 1 })).toEqual(['9', '18.0', '-2e1']);
+  expect(found('age=18')).toEqual(['18.0']);
+  expect(found('age!=18')).toHaveLength(values.length - 1);
+  expect([found('age=9007199254740993'), found('age=9007199254740992')]).toEqual([
+    ['9007199254740993'],
+    [],
+  ]);
+  expect([found('age=030'), found('age="18"')]).toEqual([['030'], []]);
+  expect(found('age>18', { 'value-encoding': 'json' })).toEqual([]);
+  const large = viewFilter({ redis: true, where: ['.>18'] });
+  expect(
+    [Buffer.from('100'), Buffer.from('9'), ['a', '19']].map((value) => large?.('key', value)),
+  ).toEqual([true, false, true]);
 });

@@ -19,6 +19,9 @@ const GROUP = 'CSV';
 /** Matches a row of JSON Lines anywhere in a text. A quoted cell of CSV cannot match, because its quotes are doubled. */
 const ROW_LINE = /^\{ *"(key|value)(_base64)?" *:/m;
 
+const JSON_HINT =
+  'Omit the CSV flags. JSON has its own types, and a merge keeps the fields that a line omits. If the file is CSV, give --format csv';
+
 /** These flags apply to the columns of CSV, and to the fields of JSON objects. */
 const fieldFlags = inGroup(GROUP, {
   'key-column': string({
@@ -104,6 +107,17 @@ export const csvFlags = {
 
 type CsvFlags = Omit<InferredFlags<typeof csvFlags>, 'json'>;
 
+/** True if `importFormatOf` needs the start of the source. Other imports create their database before they wait for a pipe. */
+export function needsHead(flags: CsvFlags): boolean {
+  return (flags['key-column'] ?? flags['value-column'] ?? csvOnlyFlagIn(flags)) !== undefined;
+}
+
+function csvOnlyFlagIn(flags: CsvFlags): keyof typeof csvOnlyFlags | undefined {
+  return (Object.keys(csvOnlyFlags) as (keyof typeof csvOnlyFlags)[]).find(
+    (name) => flags[name] !== undefined && flags[name] !== false,
+  );
+}
+
 /**
  * Returns the options of the CSV reader, or the fields to take from JSON objects, or undefined if the source has the JSON Lines of an
  * export. `head` is the start of the source. @throws (rejects) NokvError NOKV_INVALID
@@ -113,11 +127,16 @@ export async function importFormatOf(
   source: Source,
   head: Buffer,
 ): Promise<CsvOptions | ObjectFields | undefined> {
-  const given = (Object.keys(csvOnlyFlags) as (keyof typeof csvOnlyFlags)[]).find(
-    (name) => flags[name] !== undefined && flags[name] !== false,
-  );
+  const given = csvOnlyFlagIn(flags);
   if (flags.format === 'jsonl' && given !== undefined)
     throw invalid(given, 'it applies only to CSV', 'Omit it, or omit --format jsonl');
+  // With --columns or --delimiter, a line that begins with a brace may well be a record of cells.
+  if (
+    given !== undefined &&
+    (flags.format ?? flags.columns ?? flags.delimiter) === undefined &&
+    beginsWithObject(head)
+  )
+    throw invalid(given, `it applies only to CSV, and ${source.name} has lines of JSON`, JSON_HINT);
   const hasFields = flags['key-column'] !== undefined || flags['value-column'] !== undefined;
   const isCsv =
     flags.format === undefined

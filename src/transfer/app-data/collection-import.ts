@@ -6,14 +6,15 @@ import { openRowsInMemory, openRowsToRead, type RowPlace } from '../rows/open-ro
 import { placeOf, type RowStore } from '../rows/row-store.js';
 import type { ViewFlags } from './app-view.js';
 import { definedWriterOf, definitionChanged, warnIfDenied, withDefinition } from './definitions.js';
+import type { ImportInput, MergeFlags } from './import-input.js';
+import type { ImportMerge } from './import-merge.js';
 import type { ImportPreview } from './import-preview.js';
 import { openRowCodec } from './open-view.js';
 
 /** The layer writes more slowly than a batch does, so smaller batches keep the checkpoint close and Ctrl-C quick. */
 const BATCH_BYTES = 64 * KIB;
 
-export interface CollectionImportFlags extends ViewFlags {
-  readonly merge?: boolean | undefined;
+export interface CollectionImportFlags extends ViewFlags, MergeFlags {
   readonly 'dry-run'?: boolean | undefined;
 }
 
@@ -21,6 +22,8 @@ export interface CollectionImport {
   readonly options: Partial<ImportOptions>;
   /** Only a dry run has this property. */
   readonly preview?: ImportPreview | undefined;
+  /** Only a merge has this property. */
+  readonly merge?: ImportMerge | undefined;
 }
 
 /**
@@ -28,9 +31,10 @@ export interface CollectionImport {
  * before it creates or locks a database.
  */
 export async function flagsOfImport<F extends RowPlace & CollectionImportFlags>(
-  flags: F,
+  given: F,
 ): Promise<F> {
-  checkFlags(flags);
+  checkFlags(given);
+  const flags = given['update-only'] === true ? { ...given, merge: true } : given;
   if (flags.collection === undefined) return flags;
   // This refuses a bad name.
   await openRowCodec(flags);
@@ -47,7 +51,11 @@ export async function flagsOfImport<F extends RowPlace & CollectionImportFlags>(
 }
 
 function checkFlags(flags: CollectionImportFlags): void {
-  const flag = (['merge', 'dry-run'] as const).find((name) => flags[name] === true);
+  if (flags.deep === true && flags.merge !== true && flags['update-only'] !== true)
+    throw new NokvError('NOKV_INVALID', 'Cannot use --deep: it applies only to a merge', {
+      hint: 'Give --merge or --update-only too',
+    });
+  const flag = (['merge', 'update-only', 'dry-run'] as const).find((name) => flags[name] === true);
   if (flag === undefined) return;
   if (flags.collection === undefined)
     throw new NokvError('NOKV_INVALID', `Cannot use --${flag}: it applies only to a collection`, {
@@ -80,6 +88,7 @@ export async function openRowsToPreview(
 export async function openCollectionImport(
   store: RowStore,
   flags: CollectionImportFlags,
+  input: ImportInput,
   onWarning: (text: string) => void,
 ): Promise<CollectionImport> {
   const defined = await definedWriterOf(store, flags);
@@ -102,18 +111,23 @@ export async function openCollectionImport(
     flags['dry-run'] === true
       ? await ImportPreview.open(keys, isDefined, fields, onWarning)
       : undefined;
-  const merging = flags.merge === true ? fields : undefined;
+  const merge =
+    flags.merge === true
+      ? await (await import('./import-merge.js')).openImportMerge(store, flags, input)
+      : undefined;
   const writer = new ImportWriter(preview?.keys ?? keys, {
     isDefined,
-    merging,
+    merger: merge?.merger,
+    isUpdateOnly: flags['update-only'] === true,
+    onMerged: merge?.report.add,
     onWritten: preview?.count,
   });
   const options = {
     writeRows: writer.writeRows.bind(writer),
     batchBytes: BATCH_BYTES,
     isHoldingHeads: false,
-    isImported: merging?.includes.bind(merging),
+    isImported: merge?.merger.includes.bind(merge.merger),
     isDryRun: preview !== undefined,
   };
-  return { options, preview };
+  return { options, preview, merge };
 }

@@ -28,13 +28,16 @@ const CASES = {
   upper: (text: string): string => text.toUpperCase(),
 };
 
-/** `flags` come from `withDefinition`, and name a collection. `writes` is the first batch of the import. */
+/**
+ * Resolves to the warnings, and to the decoded values of the sampled rows. `flags` come from `withDefinition`, and name a collection.
+ * `writes` is the first batch of the import.
+ */
 export async function compareImport(
   store: RowStore,
   flags: CollectionImportFlags,
-  { format, columns = [] }: Pick<ImportInput, 'format' | 'columns'>,
+  { format, columns = [], fields }: Pick<ImportInput, 'format' | 'columns' | 'fields'>,
   writes: readonly RowWrite[],
-): Promise<string[]> {
+): Promise<{ warnings: string[]; sample: unknown[] }> {
   const sampler = new Sampler(store, flags, await openRowCodec(flags));
   const given = writes
     .slice(0, FILE_ROWS)
@@ -52,13 +55,25 @@ export async function compareImport(
   ]);
   const stored = [...ends, ...indexed];
   const csv = format === undefined || 'keyFields' in format ? undefined : format;
-  const merge = flags.merge === true ? { hasNewRows: sampler.hasAbsentKeys } : undefined;
+  const isUpdateOnly = flags['update-only'] === true;
+  const merge =
+    flags.merge === true
+      ? {
+          hasNewRows: sampler.hasAbsentKeys && !isUpdateOnly,
+          isDeep: flags.deep === true,
+          isUpdateOnly,
+          keyFields: fields?.keyFields,
+        }
+      : undefined;
   const warnings = [
-    ...(stored.length === 0 ? [] : await sampleOr([], sampler.keyCaseWarnings(file, stored))),
+    ...(stored.length === 0 || isUpdateOnly
+      ? []
+      : await sampleOr([], sampler.keyCaseWarnings(file, stored))),
     ...rowDifferences({ file, stored, replaced, indexes, csv, columns, flags, merge }),
   ];
   const more = warnings.splice(WARNINGS_MAX).length;
-  return more === 0 ? warnings : [...warnings, `the list of differences omits ${more} more`];
+  if (more > 0) warnings.push(`the list of differences omits ${more} more`);
+  return { warnings, sample: [...stored, ...replaced].map(({ value }) => value) };
 }
 
 /** Null sorts first, so the last row of an index shows the type of its field even if most rows lack that field. */

@@ -1,14 +1,20 @@
 /** The reading side of an import: it turns a JSON Lines or CSV source into the stored rows of a collection. */
 import { crc32Of } from '../../base/bytes/crc32.js';
 import { hasCode } from '../../base/errors.js';
-import type { CsvOptions, ObjectFields } from '../import-format.js';
+import type { CsvOptions, FileFields, ObjectFields } from '../import-format.js';
 import { objectParser } from '../lines/object-line.js';
 import type { ImportOptions } from '../import.js';
 import { type ParsedLine, parseLine } from '../lines/parse-line.js';
 import { fieldBytes } from '../lines/row-line.js';
 import { type EncodingFlags, keepsTypes, type RowCodec } from './app-view.js';
 
-type InputFlags = EncodingFlags & { readonly merge?: boolean | undefined };
+export interface MergeFlags {
+  readonly merge?: boolean | undefined;
+  readonly deep?: boolean | undefined;
+  readonly 'update-only'?: boolean | undefined;
+}
+
+type InputFlags = EncodingFlags & MergeFlags;
 
 export interface InputSource {
   readonly name: string;
@@ -22,6 +28,8 @@ export interface ImportInput {
   readonly format: CsvOptions | ObjectFields | undefined;
   /** The names of the columns of a CSV file. */
   readonly columns?: readonly string[];
+  /** Undefined unless each value is a whole record of the file. */
+  readonly fields?: FileFields | undefined;
   /** Returns how many bytes of the source have been read. It exists only if the lines are not the source's own. */
   readonly sourceBytes?: () => number;
   close(): Promise<void>;
@@ -43,7 +51,11 @@ export async function openImportInput(
   if (format === undefined || isObjects) {
     const parse = format && objectParser(format, codec);
     const options = optionsOf((reader) => parseLine(reader, codec, parse));
-    return { lines: chunks, options, format, close: () => Promise.resolve() };
+    const fields =
+      format && format.valueField === undefined
+        ? { header: [], keyFields: format.keyFields }
+        : undefined;
+    return { lines: chunks, options, format, fields, close: () => Promise.resolve() };
   }
   const { openCsvLines, parseCsvLine } = await import('../csv/csv-lines.js');
   let bytes = 0;
@@ -58,8 +70,9 @@ export async function openImportInput(
     await counted.return();
   };
   try {
-    let columns: readonly string[] = [];
-    const onColumns = (names: readonly string[]): void => void (columns = names);
+    let header: Pick<ImportInput, 'columns' | 'fields'> = {};
+    const onColumns = (columns: readonly string[], fields: FileFields | undefined): void =>
+      void (header = { columns, fields });
     const lines = await openCsvLines({ name, chunks: counted, onWarning, onColumns }, format, {
       isKeyJson: codec.isKeyJson === true,
       isValueJson: codec.isValueJson === true,
@@ -69,7 +82,7 @@ export async function openImportInput(
     return {
       lines,
       format,
-      columns,
+      ...header,
       options: optionsOf((reader) => parseCsvLine(reader, codec)),
       sourceBytes: () => bytes,
       close,
@@ -106,7 +119,7 @@ function variantOf(flags: InputFlags, codec: RowCodec): string {
     flags['key-encoding'] ?? 'bytes',
     flags['value-encoding'] ?? 'bytes',
     ...(flags.isDefined === true ? ['defined'] : []),
-    ...(flags.merge === true ? ['merge'] : []),
+    ...(['merge', 'deep', 'update-only'] as const).filter((name) => flags[name] === true),
   ];
   return `#${checksumOf(target)}`;
 }

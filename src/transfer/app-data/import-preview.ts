@@ -2,12 +2,8 @@
 import { formatCountOf } from '../../base/text/units.js';
 import type { CollectionKeys } from '../../indexes/collection-keys.js';
 import { DryRun } from '../../indexes/tools/dry-run.js';
-import { listedNames } from '../csv/column-names.js';
-import { shown } from '../lines/row-line.js';
+import { FieldCounts } from './field-counts.js';
 import type { RowFields } from './row-fields.js';
-
-/** Rows that are dictionaries may have any number of names, so the erased fields beyond this many are not counted. */
-const ERASED_NAMES_MAX = 1000;
 
 export class ImportPreview {
   newRows = 0;
@@ -17,7 +13,7 @@ export class ImportPreview {
   readonly #fields: RowFields;
   readonly #onWarning: (text: string) => void;
   /** The number of rows that would lose each field. */
-  readonly #erased = new Map<string, number>();
+  readonly #erased = new FieldCounts();
   #isFull = false;
 
   private constructor(dry: DryRun, fields: RowFields, onWarning: (text: string) => void) {
@@ -57,21 +53,14 @@ export class ImportPreview {
       return;
     }
     this.replacedRows++;
-    for (const name of this.#fields.erased(before, after)) {
-      const rows = this.#erased.get(name) ?? 0;
-      if (rows > 0 || this.#erased.size < ERASED_NAMES_MAX) this.#erased.set(name, rows + 1);
-    }
+    for (const name of this.#fields.erased(before, after)) this.#erased.add(name);
   };
 
   /** Warns of the fields that the replaced rows would lose. Unlike the comparison at the start, it covers every row. */
   finish(): void {
-    if (this.#erased.size === 0) return;
-    const list = listedNames(
-      [...this.#erased.keys()],
-      (name) => `${shown(name)} in ${formatCountOf(this.#erased.get(name) ?? 0, 'row')}`,
-    );
+    if (this.#erased.isEmpty) return;
     this.#onWarning(
-      `the import would erase ${list}. Give --merge to keep the stored fields that the file lacks`,
+      `the import would erase ${this.#erased.listed()}. Give --merge to keep the stored fields that the file lacks`,
     );
   }
 }

@@ -7,10 +7,10 @@ import type { CollectionKeys } from '../../indexes/collection-keys.js';
 import type { ByteTransaction, ReadRow } from '../../indexes/host.js';
 import { IndexedRowWriter } from '../../indexes/write/row-writer.js';
 import { fixedExpiry, type Write } from '../../indexes/write/writes.js';
-import type { CheckpointAfter } from '../import.js';
+import { type CheckpointAfter, stopsImport } from '../import.js';
 import type { RowWrite } from '../rows/row-store.js';
 import { writeOf } from './defined-writer.js';
-import type { RowFields } from './row-fields.js';
+import type { MergedRow, RowMerger } from './row-merger.js';
 
 /** The number of imported rows that share a transaction. */
 const STEP_ROWS = 256;
@@ -25,13 +25,18 @@ export interface ImportWriterOptions {
   /** If false, the rows belong to a plain collection, and `keys` only provides the transactions. */
   readonly isDefined: boolean;
   /** If set, each row keeps the stored fields that the file lacks, and its expiry time unless the file has one. */
-  readonly merging: RowFields | undefined;
+  readonly merger: RowMerger | undefined;
+  /** If true, a line without a stored row is refused with NOKV_NOT_FOUND. It needs a `merger`. */
+  readonly isUpdateOnly: boolean;
+  /** Called after the commit of each row of a merge. */
+  readonly onMerged: ((key: Uint8Array, merged: MergedRow) => void) | undefined;
   /** Called after the commit of each row, with the value that it had before. */
   readonly onWritten: ((before: Uint8Array | undefined, after: Uint8Array) => void) | undefined;
 }
 
 /** `hasExpiry` is true if the line states an expiry time, which may be 0 for none. */
 type LineWrite = Write & { readonly hasExpiry: boolean };
+type PlannedWrite = Write & { readonly merged?: MergedRow };
 type Refusals = (NokvError | undefined)[];
 
 export class ImportWriter {
@@ -42,12 +47,12 @@ export class ImportWriter {
   constructor(keys: CollectionKeys, options: ImportWriterOptions) {
     this.#keys = keys;
     this.#options = options;
-    this.#readsRows = options.merging !== undefined || options.onWritten !== undefined;
+    this.#readsRows = options.merger !== undefined || options.onWritten !== undefined;
   }
 
   /**
-   * Writes imported rows in order, and returns the errors of the refused ones by position. Unless `isSkipping`, it stops at the first of
-   * them. Each transaction also writes its checkpoint, so that a resumed import repeats no row. A repeated row would fail as a duplicate
+   * Writes imported rows in order, and returns the errors of the refused ones by position. It ends at the first of them for which
+   * `stopsImport` holds. Each transaction also writes its checkpoint, so that a resumed import repeats no row. A repeated row would fail as a duplicate
    * if a later row had taken over its unique value.
    */
   async writeRows(
@@ -60,8 +65,9 @@ export class ImportWriter {
       hasExpiry: 'expiresAt' in row,
     }));
     const refusals = new Map<number, NokvError>();
+    let isStopped = false;
     const write = async (from: number, to: number): Promise<void> => {
-      if (!isSkipping && refusals.size > 0) return;
+      if (isStopped) return;
       try {
         const errors = await this.#commit(writes.slice(from, to), isSkipping, (refused) =>
           checkpointAfter(to, refusals.size + refused),
@@ -69,7 +75,10 @@ export class ImportWriter {
         for (const [i, error] of errors.entries()) if (error) refusals.set(from + i, error);
       } catch (error) {
         if (!isFaultOfRows(error)) throw error;
-        if (to - from === 1) return void refusals.set(from, error);
+        if (to - from === 1) {
+          isStopped = stopsImport(error, isSkipping);
+          return void refusals.set(from, error);
+        }
         // Halving finds the refused row, or a size that fits into a transaction.
         await write(from, (from + to) >> 1);
         await write((from + to) >> 1, to);
@@ -95,7 +104,7 @@ export class ImportWriter {
     return from + ids.size;
   }
 
-  /** With `isSkipping`, it leaves out the refused rows and returns their errors. Otherwise a refused row fails all of them. */
+  /** Leaves out the refused rows and returns their errors. A refusal that stops the import fails all rows instead. */
   async #commit(
     given: readonly LineWrite[],
     isSkipping: boolean,
@@ -114,18 +123,24 @@ export class ImportWriter {
       }
       return { stored, planned, errors };
     });
-    for (const [i, write] of planned.entries())
-      if (errors[i] === undefined)
-        this.#options.onWritten?.(stored[i]?.value, valueOf(write as Write));
+    for (const [i, write] of planned.entries()) {
+      if (write instanceof NokvError || errors[i] !== undefined) continue;
+      this.#options.onWritten?.(stored[i]?.value, valueOf(write));
+      if (write.merged !== undefined) this.#options.onMerged?.(write.key, write.merged);
+    }
     return errors;
   }
 
-  #merged(write: LineWrite, stored: ReadRow | undefined): Write | NokvError {
-    const value = this.#options.merging?.merged(stored?.value, valueOf(write));
-    if (value === undefined || value instanceof NokvError) return value ?? write;
-    if (write.hasExpiry) return { ...write, value };
+  #merged(write: LineWrite, stored: ReadRow | undefined): PlannedWrite | NokvError {
+    const { merger, isUpdateOnly } = this.#options;
+    if (isUpdateOnly && stored === undefined)
+      return new NokvError('NOKV_NOT_FOUND', 'there is no row with its key');
+    const merged = merger?.merge(stored?.value, valueOf(write));
+    if (merged === undefined || merged instanceof NokvError) return merged ?? write;
+    const { value } = merged;
+    if (write.hasExpiry) return { merged, ...write, value };
     // The write names the time that was read, so a row that has expired since then stays expired.
-    return { ...write, value, expiry: fixedExpiry(stored?.expiresAt ?? 0) };
+    return { merged, ...write, value, expiry: fixedExpiry(stored?.expiresAt ?? 0) };
   }
 
   async #buffer(
@@ -135,7 +150,7 @@ export class ImportWriter {
   ): Promise<Refusals> {
     const unmerged = planned.map((one) => (one instanceof NokvError ? one : undefined));
     const writes = planned.filter((one): one is Write => !(one instanceof NokvError));
-    if (!isSkipping) mustAccept(unmerged);
+    mustAccept(unmerged, isSkipping);
     if (!this.#options.isDefined) {
       for (const write of writes) transaction.put(write.key, valueOf(write), write.expiry);
       return unmerged;
@@ -145,7 +160,7 @@ export class ImportWriter {
       calls,
       planned.length > 1,
     )) as Refusals;
-    if (!isSkipping) mustAccept(refused);
+    mustAccept(refused, isSkipping);
     let next = 0;
     return unmerged.map((error) => error ?? refused[next++]);
   }
@@ -154,8 +169,9 @@ export class ImportWriter {
 /** An import has only puts. */
 const valueOf = ({ value }: Write): Uint8Array => value as Uint8Array;
 
-function mustAccept(refusals: Refusals): void {
-  for (const refusal of refusals) if (refusal !== undefined) throw refusal;
+function mustAccept(refusals: Refusals, isSkipping: boolean): void {
+  for (const refusal of refusals)
+    if (refusal !== undefined && stopsImport(refusal, isSkipping)) throw refusal;
 }
 
 /** An error that names the collection but no index is about the definition, and so would refuse every row. */

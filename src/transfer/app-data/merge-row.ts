@@ -1,11 +1,14 @@
-/** Changes some top-level fields of one stored row, for `put --merge`. */
+/** Changes some fields of one stored row, for `put --merge`. */
 import { NokvError } from '../../base/errors.js';
 import { hostOf } from '../../indexes/tools/tools.js';
 import { fixedExpiry } from '../../indexes/write/writes.js';
 import { placeOf, type RowStore } from '../rows/row-store.js';
 import type { ViewFlags } from './app-view.js';
 import { definedWriterOf } from './definitions.js';
+import { droppedPaths } from './field-paths.js';
+import { droppedNote } from './put-notes.js';
 import { RowFields } from './row-fields.js';
+import { type MergedRow, RowMerger } from './row-merger.js';
 
 /** The application may write the row often, so a merge retries more often than the default. */
 const TRANSACTION = { isolation: 'serializable', retries: 100 } as const;
@@ -17,21 +20,26 @@ export interface RowChange {
   readonly value: Uint8Array;
   /** Without a TTL, the row keeps its expiry time. */
   readonly ttlMs: number | undefined;
+  readonly isDeep: boolean;
 }
 
 /**
  * Reads and writes the row in one serializable transaction, which runs again if another writer changes the row in between. Resolves to the
- * new value. `flags` come from `withDefinition`.
+ * new value, and to notes on the nested fields that the row has lost. `flags` come from `withDefinition`.
  * @throws (rejects) NokvError NOKV_NOT_FOUND for an absent row; NOKV_INVALID unless both values are objects; as `DefinedCollection.put`
  */
 export async function mergeRow(
   store: RowStore,
   flags: ViewFlags,
-  { key, value: given, ttlMs }: RowChange,
-): Promise<Uint8Array> {
+  { key, value: given, ttlMs, isDeep }: RowChange,
+): Promise<{ value: Uint8Array; notes: string[] }> {
   const defined = await definedWriterOf(store, flags);
   const host = hostOf(await placeOf(store));
-  const fields = new RowFields(flags['value-encoding']);
+  const merger = new RowMerger(new RowFields(flags['value-encoding']), {
+    isDeep,
+    isVerified: true,
+    givenName: 'the given value',
+  });
   return host.store.transaction(async (transaction) => {
     const [stored] = await transaction.getEntries([key]);
     if (stored === undefined) {
@@ -39,20 +47,10 @@ export async function mergeRow(
         hint: 'Check the key and the collection, or omit --merge to create the row',
       });
     }
-    const value = fields.merged(stored.value, given, 'the given value');
-    if (value instanceof NokvError) throw refused(value.message);
-    const path = fields.pathLikeName(stored.value, given);
-    if (path !== undefined) {
-      throw new NokvError(
-        'NOKV_INVALID',
-        `Cannot merge: ${JSON.stringify(path)} would be a new top-level field, not a nested one`,
-        {
-          hint: 'Nothing was written. To change a nested field, give its whole parent',
-        },
-      );
-    }
-    if (!fields.isFaithful(stored.value, given, value))
-      throw refused('Cannot merge: other fields of the stored value would change');
+    const merged = merger.merge(stored.value, given);
+    if (merged instanceof NokvError) throw merged;
+    if (!isDeep) refusePaths(merged);
+    const { value, changes } = merged;
     // The write names the time that was read, so a row that has expired since then stays expired.
     const expiry = ttlMs === undefined ? fixedExpiry(stored.expiresAt) : { ttlMs };
     if (defined === undefined) transaction.put(key, value, expiry);
@@ -60,12 +58,23 @@ export async function mergeRow(
       const refusal = await defined.writerIn(transaction)([{ type: 'put', key, value, ...expiry }]);
       if (refusal !== undefined) throw refusal;
     }
-    return value;
+    const dropped = changes.flatMap(({ path, before, after }) => droppedPaths(path, before, after));
+    return {
+      value,
+      notes: dropped.length === 0 ? [] : [droppedNote(dropped, '--deep keeps the nested fields')],
+    };
   }, TRANSACTION);
 }
 
-function refused(message: string): NokvError {
-  return new NokvError('NOKV_INVALID', message, {
-    hint: 'Nothing was written. Check --value-encoding, or omit --merge to replace the whole value',
-  });
+/** Refuses a new name that looks like a path into a stored field, such as `address.city`. */
+function refusePaths({ stored = {}, changes }: MergedRow): void {
+  const path = changes.find(
+    ({ column = '', isNew }) => isNew && Object.hasOwn(stored, column.split('.', 1)[0] as string),
+  );
+  if (path === undefined) return;
+  throw new NokvError(
+    'NOKV_INVALID',
+    `Cannot merge: ${JSON.stringify(path.column)} would be a new top-level field, not a nested one`,
+    { hint: 'Nothing was written. To change a nested field, give --deep' },
+  );
 }

@@ -29,13 +29,16 @@ export function putNotes(
     if (!isShownAsJson(flags['value-encoding']) && value[0] !== OPENING_BRACE) return [];
     const stored = await store.get(key, { columnFamily });
     const names = stored && new RowFields(flags['value-encoding']).erased(stored.value, value);
-    return names === undefined || names.length === 0 ? [] : [droppedNote(names)];
+    return names === undefined || names.length === 0
+      ? []
+      : [droppedNote(names, '--merge keeps the fields')];
   };
   return sampleOr([], find());
 }
 
-function droppedNote(names: readonly string[]): string {
+/** `remedy` begins a clause that ends with "that you do not give". */
+export function droppedNote(names: readonly string[], remedy: string): string {
   const named = names.slice(0, NAMED_MAX).map((name) => JSON.stringify(name));
   const more = names.length > NAMED_MAX ? ` and ${names.length - NAMED_MAX} more` : '';
-  return `dropped the field${names.length > 1 ? 's' : ''} ${named.join(', ')}${more}; --merge keeps the fields that you do not give`;
+  return `dropped the field${names.length > 1 ? 's' : ''} ${named.join(', ')}${more}; ${remedy} that you do not give`;
 }

@@ -9,12 +9,16 @@ import { type ColumnType, type CsvOptions, DEFAULT_KEY_COLUMN } from '../import-
 import { isSameName, listedNames } from '../csv/column-names.js';
 import { shown } from '../lines/row-line.js';
 import { type EncodingFlags, isShownAsJson, keepsTypes } from './app-view.js';
+import { fieldAt, isPath } from './field-paths.js';
 import { formatTaggedJson } from './tagged-json.js';
 
 export const WRONG_KEYS =
   'Another import does not replace the rows with the wrong keys, so delete those with "nokv del"';
 /** The text that JSON.stringify makes of a date. */
 const JSON_DATE = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/;
+
+/** Each path is looked up in every sampled row, so the paths beyond this many are not compared. */
+const COMPARED_PATHS_MAX = 200;
 
 /** The types of values, each with the column type and the JSON that produce it. */
 const TYPES = {
@@ -54,23 +58,48 @@ export interface Comparison {
   readonly columns: readonly string[];
   readonly flags: EncodingFlags;
   /** Undefined without --merge. */
-  readonly merge: { readonly hasNewRows: boolean } | undefined;
+  readonly merge: MergeMode | undefined;
+}
+
+interface MergeMode {
+  readonly hasNewRows: boolean;
+  readonly isDeep?: boolean;
+  /** If true, the import creates no row, and does not write the `keyFields`. */
+  readonly isUpdateOnly?: boolean;
+  readonly keyFields?: readonly string[] | undefined;
 }
 
 export function rowDifferences(comparison: Comparison): string[] {
   return [
     ...keyWarnings(comparison),
     ...valueWarnings(comparison),
-    ...new FieldComparison(comparison).warnings(),
+    ...new FieldComparison(withPathsAsFields(comparison)).warnings(),
   ];
 }
 
-function keyWarnings({ file, stored, csv, flags }: Comparison): string[] {
+/** For a deep merge, it copies each nested field that a column names to the top level of the stored rows, where it is compared. */
+function withPathsAsFields(comparison: Comparison): Comparison {
+  const { file, stored, replaced, columns, merge } = comparison;
+  if (merge?.isDeep !== true) return comparison;
+  const paths = [...new Set([...columns, ...fieldsOf(file).keys()])]
+    .filter(isPath)
+    .slice(0, COMPARED_PATHS_MAX);
+  const widened = (row: DecodedRow): DecodedRow => {
+    const found = paths.map((path) => [path, fieldAt(row.value, path, true)?.value] as const);
+    return hasFields(row)
+      ? { key: row.key, value: { ...(row.value as object), ...Object.fromEntries(found) } }
+      : row;
+  };
+  return { ...comparison, stored: stored.map(widened), replaced: replaced.map(widened) };
+}
+
+function keyWarnings({ file, stored, csv, flags, merge }: Comparison): string[] {
   const [given, found] = [file.map(({ key }) => key), stored.map(({ key }) => key)];
   const columns = csv === undefined ? [] : (csv.keyColumns ?? [DEFAULT_KEY_COLUMN]);
   const hasDates = keepsTypes(flags['key-encoding']);
+  const createsRows = merge?.isUpdateOnly !== true;
   const warning = (where: string, [type, wanted]: Mismatch, fix: string): string =>
-    `${where} the file has ${type}, but the stored rows have ${wanted}. ${fix}. ${WRONG_KEYS}`;
+    `${where} the file has ${type}, but the stored rows have ${wanted}. ${fix}${createsRows ? `. ${WRONG_KEYS}` : ''}`;
   const whole = mismatchOf(given, found, hasDates);
   if (whole !== undefined) {
     const isTuple = csv !== undefined && (whole[1] === 'arrays' || columns.length > 1);
@@ -79,7 +108,7 @@ function keyWarnings({ file, stored, csv, flags }: Comparison): string[] {
       : fixOf(whole[1], columns[0]);
     // Without the inner quotes, the command would delete the application's own row.
     const quoting =
-      whole[0] === 'text' && whole[1] === 'numbers'
+      createsRows && whole[0] === 'text' && whole[1] === 'numbers'
         ? `, where a text key is written like '"7"'`
         : '';
     return [warning('as keys,', whole, fix) + quoting];
@@ -121,7 +150,7 @@ class FieldComparison {
   readonly #noun: string;
 
   constructor(comparison: Comparison) {
-    const { file, stored, replaced, indexes, columns } = comparison;
+    const { file, stored, replaced, indexes, columns, merge } = comparison;
     this.#comparison = comparison;
     this.#given = fieldsOf(file);
     this.#stored = fieldsOf(stored);
@@ -135,6 +164,7 @@ class FieldComparison {
     const indexed = indexes.flatMap(({ fields }) => fields.map(topOf));
     const [ofIndexes, ofRows] = [spellerOf(indexed), spellerOf([...this.#stored.keys()])];
     for (const name of names) {
+      if (merge?.isUpdateOnly === true && merge.keyFields?.includes(name) === true) continue;
       // The indexes decide first, because an earlier import may have stored rows with the wrong name.
       const target = ofIndexes(name) ?? ofRows(name) ?? name;
       this.#targets.set(name, this.#hasColumns && this.#given.has(target) ? name : target);
@@ -165,13 +195,16 @@ class FieldComparison {
     if (pairs.length === 0) return [];
     const [names, targets] = [pairs.map(([name]) => name), pairs.map(([, target]) => target)];
     const header = this.#comparison.csv?.columns === undefined ? 'the header' : '--columns';
+    // A second merge would not remove the misspelt field. The report of the merge says so.
+    const again = this.#comparison.merge === undefined ? ', and import it again' : '';
     return [
       `the file has ${this.#named(names)}, but the collection has ${listedNames(targets)}. ${this.#harm(targets)}` +
-        `Write ${listedNames(targets)} in ${this.#hasColumns ? header : 'the file'}, and import it again`,
+        `Write ${listedNames(targets)} in ${this.#hasColumns ? header : 'the file'}${again}`,
     ];
   }
 
   #flattened(): string[] {
+    if (this.#comparison.merge?.isDeep === true) return [];
     const columnOf = spellerOf([...this.#given.keys()].filter((name) => name.includes('.')));
     return this.#comparison.indexes.flatMap(({ name, fields }) =>
       fields
@@ -179,7 +212,8 @@ class FieldComparison {
         .map(
           (field) =>
             `the index "${name}" does not see the column ${shown(columnOf(field))}, because a name with dots does not become a nested ` +
-            `field. Put the whole object into a column "${topOf(field)}", and for CSV give ${typeFlag(topOf(field), 'json')}`,
+            `field. Give --merge --deep, or put the whole object into a column "${topOf(field)}", ` +
+            `and for CSV give ${typeFlag(topOf(field), 'json')}`,
         ),
     );
   }
@@ -249,9 +283,10 @@ class FieldComparison {
   #missingStored(): string[] {
     const { stored, replaced, merge } = this.#comparison;
     const rows = [...stored, ...replaced].filter(hasFields);
-    const hasBoth = (...names: string[]): boolean =>
-      rows.some(({ value }) => names.every((name) => Object.hasOwn(value as object, name)));
-    const given = new Set([...this.#targets].flat());
+    const hasBoth = (...both: string[]): boolean =>
+      rows.some(({ value }) => both.every((name) => Object.hasOwn(value as object, name)));
+    const names = [...this.#targets].flat();
+    const given = new Set(merge?.isDeep === true ? [...names, ...names.map(topOf)] : names);
     const givenAs = spellerOf([...given]);
     return [...new Set([...this.#replaced.keys(), ...this.#stored.keys()])].filter((name) => {
       // A file that corrects the spelling of an earlier import loses nothing, unless a row has both spellings.

@@ -6,7 +6,12 @@ import { parseBoolean } from '../../base/text/boolean-text.js';
 import { closestName } from '../../base/text/closest-name.js';
 import { NokvError } from '../../base/errors.js';
 import { timeText } from '../../base/text/time-text.js';
-import { type ColumnType, type CsvOptions, DEFAULT_KEY_COLUMN } from '../import-format.js';
+import {
+  type ColumnType,
+  type CsvOptions,
+  DEFAULT_KEY_COLUMN,
+  type FileFields,
+} from '../import-format.js';
 import { isSameName, listedNames } from './column-names.js';
 import { compactJson, problemOfSize } from '../lines/json-text.js';
 import { type JsonParts, shown } from '../lines/row-line.js';
@@ -101,6 +106,15 @@ export class Columns {
         'its values are single cells, which have no fields to leave out',
         'Omit --omit-empty',
       );
+  }
+
+  /** The columns that become fields. It is undefined if a value is a single cell, and omits the columns without a name in the file. */
+  get fields(): FileFields | undefined {
+    if (this.#value !== undefined) return undefined;
+    return {
+      header: this.#header.filter((name) => name !== ''),
+      keyFields: this.#keys.map((i) => this.#names[i] as string),
+    };
   }
 
   /** @throws BadRecord */

@@ -1,6 +1,6 @@
 /**
  * Converts a CSV file to JSON Lines as a stream, so that the import has one way to batch, resume and report bad lines. See
- * docs/guides/application-data.md.
+ * docs/guides/import-export.md.
  *
  * Line n of the result belongs to line n of the file: the header, blank lines and the further lines of a record become empty lines. A
  * record that is not a row becomes "!" and its problem as a JSON string. A resumed import compares the checksum of the converted lines,
@@ -12,7 +12,7 @@ import type { LineReader } from '../lines/line-reader.js';
 import { type ParsedLine, parseLine } from '../lines/parse-line.js';
 import type { JsonParts } from '../lines/row-line.js';
 import { CellDecoder, openCsvBytes, readAhead, resumed, UTF8_BOM } from './charset.js';
-import type { CsvOptions } from '../import-format.js';
+import type { CsvOptions, FileFields } from '../import-format.js';
 import { BadRecord, Columns, type CsvParts, withIndexNames } from './columns.js';
 import { findLayout, HEAD_BYTES } from './layout.js';
 import { type CsvRecord, readRecords } from './records.js';
@@ -29,7 +29,7 @@ export interface CsvInput {
   /** Called for a guess that the user should check. */
   readonly onWarning: (text: string) => void;
   /** Called with the names of the columns, once they are checked. */
-  readonly onColumns?: (names: readonly string[]) => void;
+  readonly onColumns?: (names: readonly string[], fields: FileFields | undefined) => void;
 }
 
 /**
@@ -72,7 +72,7 @@ export async function openCsvLines(
     skipped += header.lines;
   }
   const columns = new Columns(names, { ...options, delimiter }, parts, where);
-  onColumns?.(withIndexNames(names));
+  onColumns?.(withIndexNames(names), columns.fields);
   return linesOf(skipped, first, batches, (record) => lineOf(record, decoder, columns));
 }
 

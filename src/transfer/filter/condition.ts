@@ -11,6 +11,8 @@ export interface Operand {
   readonly number?: number | bigint;
   readonly bigint?: number | bigint;
   readonly timeMs?: number;
+  /** True for an unquoted day. It has no zone, so it is compared with text as text. */
+  readonly isDay?: boolean;
   /** A value that has no order. Null also stands for undefined and for an absent field. */
   readonly constant?: boolean | null;
 }
@@ -98,7 +100,7 @@ function parseOperand(source: string, value: string): Operand {
   if (!LIKE_A_TIME.test(value)) return operandOf(source, value);
   try {
     const time = parseTaggedJson(JSON.stringify({ $date: value.replace(' ', 'T') }));
-    return { ...operandOf(source, value), ...operandOf(source, time) };
+    return { ...operandOf(source, value), ...operandOf(source, time), isDay: !value.includes(':') };
   } catch {
     throw invalid(
       source,

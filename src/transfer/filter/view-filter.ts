@@ -19,7 +19,7 @@ export interface FilterFlags {
  */
 export function viewFilter(flags: ViewFlags & FilterFlags): RowFilter | undefined {
   const { where = [], contains, 'value-encoding': encoding = 'bytes' } = flags;
-  const filter = rowFilter(where, contains);
+  const filter = rowFilter(where, contains, { hasNumbersAsText: isRedisView(flags) });
   if (isShownAsJson(encoding) || isRedisView(flags)) return filter;
   const conditions = where.map(parseCondition);
   const hasField = conditions.some(({ path }) => path.length > 0);
@@ -40,8 +40,9 @@ export function viewFilter(flags: ViewFlags & FilterFlags): RowFilter | undefine
 }
 
 /** Returns the note for a search on a terminal that has read rows and found no match. */
-export function noMatchNotes({ where = [] }: FilterFlags, rowsRead: number): string[] {
-  if (rowsRead === 0 || where.length === 0) return [];
+export function noMatchNotes(flags: ViewFlags & FilterFlags, rowsRead: number): string[] {
+  if (rowsRead === 0 || (flags.where ?? []).length === 0) return [];
+  if (isRedisView(flags)) return ['no row matches. Check the names of the fields'];
   return [
     `no row matches. Check the names of the fields, and the types: 'zip=123' finds a number, and 'zip="123"' finds text`,
   ];

@@ -1,0 +1,52 @@
+/**
+ * Reads a name with dots, such as address.zip, as the path of a nested field. A field that has dots in its own name takes precedence, at
+ * every level. Only own properties count, so __proto__ is a name like any other.
+ */
+import { type Fields, isPlainObject } from './row-fields.js';
+
+/** A deep merge descends at most this many levels. */
+export const MERGE_DEPTH_MAX = 100;
+
+/** True for a name such as address.zip. A header such as "No. of seats" or "Qty." is not a path. */
+export function isPath(name: string): boolean {
+  return name.includes('.') && !/(^|[\s.])\.|\.(\s|$)/.test(name);
+}
+
+/** Splits a name into the field of an object at which it begins, and the rest. `has` tells whether the object has a field. */
+export function firstStep(
+  name: string,
+  has: (name: string) => boolean,
+): [field: string, rest?: string] {
+  if (has(name) || !isPath(name)) return [name];
+  const parts = name.split('.', MERGE_DEPTH_MAX);
+  while (parts.length > 1 && !has(parts.join('.'))) parts.pop();
+  const field = parts.join('.');
+  return [field, name.slice(field.length + 1)];
+}
+
+/** Returns the field of a row that a column names, or undefined if the row lacks it. Unless `isDeep`, a column is never a path. */
+export function fieldAt(
+  row: unknown,
+  column: string,
+  isDeep: boolean,
+): { readonly value: unknown } | undefined {
+  let [value, rest]: [unknown, string | undefined] = [row, column];
+  while (rest !== undefined) {
+    if (!isPlainObject(value)) return undefined;
+    const parent: Fields = value;
+    const has = (name: string): boolean => Object.hasOwn(parent, name);
+    const step: [string, string?] = isDeep ? firstStep(rest, has) : [rest];
+    if (!has(step[0])) return undefined;
+    [value, rest] = [parent[step[0]], step[1]];
+  }
+  return { value };
+}
+
+/** Returns the paths of the fields that are lost if the object `after` replaces the object `before` at `path`. */
+export function droppedPaths(path: readonly string[], before: unknown, after: unknown): string[] {
+  if (!isPlainObject(before) || !isPlainObject(after) || path.length >= MERGE_DEPTH_MAX) return [];
+  return Object.entries(before).flatMap(([name, value]) => {
+    if (Object.hasOwn(after, name)) return droppedPaths([...path, name], value, after[name]);
+    return value === undefined ? [] : [[...path, name].join('.')];
+  });
+}

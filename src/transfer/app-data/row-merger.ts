@@ -1,0 +1,221 @@
+/**
+ * Merges an encoded object into a stored row, for `put --merge` and `import --merge`. The row becomes a tree that is split only along the
+ * changed fields, so all other fields keep their bytes.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import { compareArrays } from '../../base/bytes/bytes.js';
+import { NokvError } from '../../base/errors.js';
+import { shown } from '../lines/row-line.js';
+import { firstStep, MERGE_DEPTH_MAX } from './field-paths.js';
+import { type Fields, isPlainObject, type RowFields } from './row-fields.js';
+
+export interface MergeRules {
+  /** Merges plain objects at every level, and reads a top-level name with dots as a path. */
+  readonly isDeep?: boolean;
+  /** Refuses a merge whose result does not decode to the expected fields. It costs one more decoding. */
+  readonly isVerified?: boolean;
+  /** The top-level fields of the given object that are not written. */
+  readonly ignored?: readonly string[];
+  /** The name of the given object in errors. */
+  readonly givenName?: string;
+}
+
+/** A field that a merge has written. */
+export interface FieldChange {
+  readonly path: readonly string[];
+  /** The top-level name in the given object, or undefined for a field within one of its objects. */
+  readonly column: string | undefined;
+  readonly isNew: boolean;
+  /** True if the field had these bytes already. */
+  readonly isSame: boolean;
+  readonly before: unknown;
+  readonly after: unknown;
+}
+
+export interface MergedRow {
+  readonly value: Uint8Array;
+  /** The decoded row before the merge, or undefined for a new row. */
+  readonly stored: Fields | undefined;
+  readonly changes: readonly FieldChange[];
+}
+
+/** A field, or the row itself. Once an object has been split, `fields` takes the place of `bytes`. */
+interface Node {
+  readonly name: Uint8Array;
+  readonly bytes: Uint8Array;
+  readonly value: unknown;
+  fields?: Map<string, Node> | undefined;
+  readonly isWritten?: boolean;
+}
+
+const NO_BYTES = new Uint8Array(0);
+
+export class RowMerger {
+  readonly #format: RowFields;
+  readonly #rules: MergeRules;
+
+  constructor(format: RowFields, rules: MergeRules = {}) {
+    this.#format = format;
+    this.#rules = rules;
+  }
+
+  /** Returns `stored` with the fields of `given`, or an error with the code NOKV_INVALID. An absent row has no `stored`. */
+  merge(stored: Uint8Array | undefined, given: Uint8Array): MergedRow | NokvError {
+    const { isDeep = false, ignored = [], givenName = 'the value in the file' } = this.#rules;
+    try {
+      const columns = this.#fieldsOf(this.#rootOf(given, givenName));
+      if (stored === undefined && !isDeep) return { value: given, stored, changes: [] };
+      const row =
+        stored === undefined ? emptyObject(NO_BYTES) : this.#rootOf(stored, 'the stored value');
+      const changes: FieldChange[] = [];
+      for (const [column, node] of columns) {
+        if (ignored.includes(column)) continue;
+        if (isDeep) this.#writeAtPath(row, column, node, changes);
+        else this.#write(row, [column], node, column, changes);
+      }
+      const value = this.#encode(row);
+      this.#verify(row, value);
+      return { value, stored: stored && (row.value as Fields), changes };
+    } catch (error) {
+      if (error instanceof NokvError) return error;
+      throw error;
+    }
+  }
+
+  /** True if a merge of `given` would change nothing. */
+  includes(stored: Uint8Array, given: Uint8Array): boolean {
+    const merged = this.merge(stored, given);
+    return !(merged instanceof NokvError) && merged.changes.every(({ isSame }) => isSame);
+  }
+
+  #rootOf(bytes: Uint8Array, what: string): Node {
+    const node: Node = { name: NO_BYTES, bytes, value: this.#format.decode(bytes) };
+    node.fields = node.value === undefined ? undefined : this.#split(node);
+    if (node.fields !== undefined) return node;
+    throw refusal(
+      `${what} is not a ${this.#format.encoding === 'json' ? 'JSON' : 'MessagePack'} object`,
+    );
+  }
+
+  #fieldsOf(object: Node): Map<string, Node> {
+    object.fields ??= this.#split(object);
+    if (object.fields === undefined) throw refusal(OTHERS_CHANGE);
+    return object.fields;
+  }
+
+  #split(object: Node): Map<string, Node> | undefined {
+    const [parts, values] = [this.#format.split(object.bytes), object.value as Fields];
+    if (parts === undefined) return undefined;
+    const fields = new Map<string, Node>();
+    for (const [field, [name, bytes]] of parts)
+      fields.set(field, {
+        name,
+        bytes,
+        value: Object.hasOwn(values, field) ? values[field] : undefined,
+      });
+    return fields;
+  }
+
+  /** Creates the parents that are absent or null. Any other parent that is not an object is data that the column does not mean to replace. */
+  #writeAtPath(row: Node, column: string, given: Node, changes: FieldChange[]): void {
+    const path: string[] = [];
+    for (let [parent, name] = [row, column]; ;) {
+      const fields = this.#fieldsOf(parent);
+      const [field, rest] = firstStep(name, (one) => fields.has(one));
+      if (path.push(field) > MERGE_DEPTH_MAX) throw refusal(TOO_DEEP);
+      if (rest === undefined) {
+        const node = field === column ? given : { ...given, name: this.#encodeName(field) };
+        return this.#write(parent, path, node, column, changes);
+      }
+      let child = fields.get(field);
+      if (child?.value === undefined || child.value === null)
+        fields.set(field, (child = emptyObject(this.#encodeName(field))));
+      if (!isPlainObject(child.value))
+        throw refusal(
+          `${shown(column)} leads into ${shown(path.join('.'))}, which is not an object`,
+          'Give the whole field',
+        );
+      [parent, name] = [child, rest];
+    }
+  }
+
+  /** Writes `given` into the field of `parent` that `path` ends with. */
+  #write(
+    parent: Node,
+    path: readonly string[],
+    given: Node,
+    column: string | undefined,
+    changes: FieldChange[],
+  ): void {
+    const [fields, field] = [this.#fieldsOf(parent), path.at(-1) as string];
+    const old = fields.get(field);
+    if (
+      this.#rules.isDeep === true &&
+      old !== undefined &&
+      isPlainObject(old.value) &&
+      isPlainObject(given.value)
+    ) {
+      if (path.length >= MERGE_DEPTH_MAX) throw refusal(TOO_DEEP);
+      for (const [name, node] of this.#fieldsOf(given))
+        this.#write(old, [...path, name], node, undefined, changes);
+      return;
+    }
+    fields.set(field, { isWritten: true, ...given });
+    const isSame = old !== undefined && compareArrays(old.bytes, given.bytes) === 0;
+    changes.push({
+      path,
+      column,
+      isNew: old === undefined,
+      isSame,
+      before: old?.value,
+      after: given.value,
+    });
+  }
+
+  #encodeName(name: string): Uint8Array {
+    try {
+      return this.#format.encodeName(name);
+    } catch {
+      throw refusal(`MessagePack cannot store the name ${shown(name)}`, 'Choose another name');
+    }
+  }
+
+  #encode({ bytes, fields }: Node): Uint8Array {
+    if (fields === undefined) return bytes;
+    return this.#format.join([...fields.values()].map((node) => [node.name, this.#encode(node)]));
+  }
+
+  /** MessagePack of another writer may have references between its fields, such as the records of msgpackr, which a merge can break. */
+  #verify(row: Node, value: Uint8Array): void {
+    if (this.#rules.isVerified !== true || this.#format.encoding === 'json') return;
+    if (!isDeepStrictEqual(this.#format.decode(value), expectedValue(row)))
+      throw refusal(OTHERS_CHANGE);
+  }
+}
+
+const OTHERS_CHANGE = 'other fields of the stored value would change';
+const TOO_DEEP = `the fields are nested more than ${MERGE_DEPTH_MAX} levels deep`;
+
+function emptyObject(name: Uint8Array): Node {
+  return { name, bytes: NO_BYTES, value: {}, fields: new Map() };
+}
+
+function expectedValue({ value, fields }: Node): unknown {
+  if (fields === undefined) return value;
+  const changed = [...fields].filter(
+    ([, node]) => node.isWritten === true || node.fields !== undefined,
+  );
+  return {
+    ...(value as Fields),
+    ...Object.fromEntries(changed.map(([name, node]) => [name, expectedValue(node)])),
+  };
+}
+
+function refusal(
+  reason: string,
+  advice = 'Check --value-encoding, or omit --merge to replace the whole value',
+): NokvError {
+  return new NokvError('NOKV_INVALID', `Cannot merge: ${reason}`, {
+    hint: `Nothing was written. ${advice}`,
+  });
+}
