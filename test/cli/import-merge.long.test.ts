@@ -362,7 +362,7 @@ it('--update-only finds a rare field, fails if no key matches, and resumes after
   );
   expect(await run(['id,rare', 'a,yes'], '--update-only')).toMatchObject({ status: 0, stderr: '' });
   expect((await run(['id,name', 'A,Ada'], '--update-only')).status).toBe(2);
-  const lines = ['id,email', 'x,x@x', 'a,ada@x', 'y,y@x', 'b,c@x', 'c,cy@x'];
+  const lines = ['id,email', 'x,x@x', 'a,ada@x', 'y,y@x', 'b,0', 'c,cy@x'];
   expect((await run(lines, '--update-only --restart')).status).toBe(9);
   const resumed = await run(lines.with(4, 'b,bob@x'), '--update-only --json');
   expect(JSON.parse(resumed.stdout)).toMatchObject({

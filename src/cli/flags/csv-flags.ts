@@ -136,7 +136,7 @@ export async function importFormatOf(
     (flags.format ?? flags.columns ?? flags.delimiter) === undefined &&
     beginsWithObject(head)
   )
-    throw invalid(given, `it applies only to CSV, and ${source.name} has lines of JSON`, JSON_HINT);
+    throw invalid(given, 'it applies only to CSV, and the file has lines of JSON', JSON_HINT);
   const hasFields = flags['key-column'] !== undefined || flags['value-column'] !== undefined;
   const isCsv =
     flags.format === undefined

@@ -52,8 +52,8 @@ export class ImportWriter {
 
   /**
    * Writes imported rows in order, and returns the errors of the refused ones by position. It ends at the first of them for which
-   * `stopsImport` holds. Each transaction also writes its checkpoint, so that a resumed import repeats no row. A repeated row would fail as a duplicate
-   * if a later row had taken over its unique value.
+   * `stopsImport` holds. Each transaction also writes its checkpoint, so that a resumed import repeats no row.
+   * A repeated row would fail as a duplicate if a later row had taken over its unique value.
    */
   async writeRows(
     rows: readonly RowWrite[],

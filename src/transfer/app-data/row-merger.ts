@@ -116,7 +116,7 @@ export class RowMerger {
     return fields;
   }
 
-  /** Creates the parents that are absent or null. Any other parent that is not an object is data that the column does not mean to replace. */
+  /** Creates the parents that are absent or null. It refuses other parents that are not objects, which would be lost. */
   #writeAtPath(row: Node, column: string, given: Node, changes: FieldChange[]): void {
     const path: string[] = [];
     for (let [parent, name] = [row, column]; ;) {
