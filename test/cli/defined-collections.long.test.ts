@@ -311,10 +311,10 @@ it('an import warns of a column that is named like the path of an index', async 
     '--key-column id --column-type address=json --merge --quiet',
     file,
   );
-  // The only warnings are those of the merge, because the rows have neither field yet.
-  expect([nested.status, nested.stderr.match(/warning: \w+ \w+/g)]).toEqual([
+  // No index uses the column a.b, so only the merge warns of it.
+  expect([nested.status, nested.stderr.match(/warning: .*? in 1 row|warning/g)]).toEqual([
     0,
-    ['warning: the merge', 'warning: the merge'],
+    ['warning: the merge has added "a.b" in 1 row'],
   ]);
 });
 
