@@ -2,10 +2,9 @@
 import { readableKey } from '../../base/text/escaped-text.js';
 import { decodeUtf8 } from '../../encoding/utf8.js';
 import type { RowStore } from '../rows/row-store.js';
-import type { RowCodec } from './app-view.js';
-import type { CollectionImportFlags } from './collection-import.js';
+import type { RowCodec, ViewFlags } from './app-view.js';
 import { prefixOfRows } from './collections.js';
-import type { ImportInput } from './import-input.js';
+import type { ImportInput, MergeFlags } from './import-input.js';
 import { KnownColumns } from './known-columns.js';
 import { MergeReport } from './merge-report.js';
 import { openRowCodec } from './open-view.js';
@@ -25,7 +24,7 @@ export interface ImportMerge {
 /** `flags` come from `flagsOfImport`. */
 export async function openImportMerge(
   store: RowStore,
-  flags: CollectionImportFlags,
+  flags: ViewFlags & MergeFlags & { readonly 'dry-run'?: boolean | undefined },
   { fields }: ImportInput,
 ): Promise<ImportMerge> {
   const [isDeep, isUpdateOnly] = [flags.deep === true, flags['update-only'] === true];
