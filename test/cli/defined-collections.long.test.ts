@@ -311,7 +311,11 @@ it('an import warns of a column that is named like the path of an index', async 
     '--key-column id --column-type address=json --merge --quiet',
     file,
   );
-  expect([nested.status, nested.stderr]).toEqual([0, '']);
+  // No index uses the column a.b, so only the merge warns of it.
+  expect([nested.status, nested.stderr.match(/warning: .*? in 1 row|warning/g)]).toEqual([
+    0,
+    ['warning: the merge has added "a.b" in 1 row'],
+  ]);
 });
 
 it('reads beside a program that holds the workdir', async () => {
