@@ -30,7 +30,11 @@ export function isInMemory(fs: Fs, workdir: string): boolean {
 }
 
 /** @throws the errors of `open` */
-export async function openBytes(given: Env, workdir: string, options: OpenOptions): Promise<ByteDb> {
+export async function openBytes(
+  given: Env,
+  workdir: string,
+  options: OpenOptions,
+): Promise<ByteDb> {
   const env = isInMemory(given.fs, workdir)
     ? (await import('./memory-env.js')).inMemory(given, workdir)
     : given;

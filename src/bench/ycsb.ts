@@ -52,7 +52,9 @@ export async function runYcsb(
   const { engines, workdir, isOverwriting = false, connect } = request;
   const beside = besideWorkdir(workdir);
   const rows: BenchRow[] = [];
-  const held = engines.some(isRival) ? await ClaimedDirectory.claim(beside, isOverwriting) : undefined;
+  const held = engines.some(isRival)
+    ? await ClaimedDirectory.claim(beside, isOverwriting)
+    : undefined;
   try {
     if (engines.some(isNokv)) await claimDirectory(workdir, isOverwriting);
     if (connect !== undefined) {

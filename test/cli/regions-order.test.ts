@@ -7,7 +7,7 @@ vi.mock('../../src/diagnose/inspect/stored-regions.js', () => ({
   readRegions: () => {
     const waiting = metaOf(2, '', '', { state: 'waiting' });
     const rows = [metaOf(1, '', 'f'), waiting, metaOf(3, 'm', ''), metaOf(4, 'f', 'm')];
-    return Promise.resolve({ clusterId: 'c', storeId: 1, regions: rows.map((row) => ({ row })) });
+    return Promise.resolve({ clusterId: 'c', storeId: 1, regions: rows.map((meta) => ({ meta })) });
   },
 }));
 

@@ -605,7 +605,7 @@ export class RandomMessages {
       const payload = { regionId, term: this.#int(), index: this.#int() };
       return {
         kind: 'hibernate',
-        payload.term % 2 === 0 ? payload : { ...payload, floor: 1 + this.#random.below(1e9) },
+        payload: payload.term % 2 === 0 ? payload : { ...payload, floor: 1 + this.#random.below(1e9) },
       };
     }
     if (this.#random.chance(1, 12)) {

@@ -3,7 +3,11 @@ import { assert } from '../../base/assert.js';
 import { importKey, secretBytes } from '../../base/crypto/secret-key.js';
 import type { Env, FileStat, Fs, JobEnv } from '../../base/env.js';
 import { IoError } from '../../base/errors.js';
-import type { SecretKey, SentEncryption, WorkdirEncryption } from '../../base/encryption-keys/key-types.js';
+import type {
+  SecretKey,
+  SentEncryption,
+  WorkdirEncryption,
+} from '../../base/encryption-keys/key-types.js';
 import { contentBytes, encodeHeader, EncryptedFile } from './encrypted-file.js';
 import { encodeLabel } from './label.js';
 import { SALT_BYTES } from './salt-copy.js';

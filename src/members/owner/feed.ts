@@ -36,7 +36,11 @@ export class Feed {
   #wake: () => void = () => undefined;
 
   /** @throws ClosedError, IoError */
-  constructor(parts: DbParts, member: ConnectedMember, { range, after, skipped, isTransient }: Pull) {
+  constructor(
+    parts: DbParts,
+    member: ConnectedMember,
+    { range, after, skipped, isTransient }: Pull,
+  ) {
     this.#parts = parts;
     this.#member = member;
     this.#token = after;

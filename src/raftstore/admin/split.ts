@@ -172,7 +172,11 @@ export class AutoSplitter {
     { regionId, epochVersion }: PlannedSplit,
   ): Promise<SplitCall['peers'][number]> {
     const { clusterId } = this.#host.store;
-    const call = { kind: 'join', clusterId, from: { regionId, rangeVersion: epochVersion } } as const;
+    const call = {
+      kind: 'join',
+      clusterId,
+      from: { regionId, rangeVersion: epochVersion },
+    } as const;
     const { regions } = await this.#send(storeId, call, newRegionId);
     return { storeId, peerId: regions.find((one) => one.regionId === newRegionId)?.peerId ?? 0 };
   }

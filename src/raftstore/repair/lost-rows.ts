@@ -42,8 +42,7 @@ export function isRepairedBy(
   snapshot: RegionMeta,
 ): boolean {
   const isSameEpoch =
-    snapshot.epochVersion === region.epochVersion &&
-    snapshot.confVersion === region.confVersion;
+    snapshot.epochVersion === region.epochVersion && snapshot.confVersion === region.confVersion;
   return (
     db.corruptionIn(region) !== undefined &&
     (isSameEpoch || snapshot.applied > region.applied) &&

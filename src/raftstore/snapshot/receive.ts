@@ -163,7 +163,8 @@ export class SnapshotReceiver {
    * exporting the files. Duplicate and delayed chunks are ignored.
    */
   receiveChunk(store: number, payload: SnapshotChunk): void {
-    const isMeant = (one: Incoming): boolean => one.store === store && one.ticket === payload.ticket;
+    const isMeant = (one: Incoming): boolean =>
+      one.store === store && one.ticket === payload.ticket;
     const queued = this.#waiting.find(isMeant);
     if (queued !== undefined) queued.silentTicks = payload.state === 'gone' ? SILENT_TICKS : 0;
     const incoming = this.#incoming;

@@ -116,6 +116,10 @@ export const PUBSUB_COMMANDS: readonly SessionCommand[] = [
   ...pairOf('', 'channel'),
   ...pairOf('p', 'pattern'),
   ...pairOf('s', 'shard'),
-  { ...scriptableCommand('pubsub', -2, [], queryHere), subcommands: SUBCOMMANDS, run: queryEverywhere },
+  {
+    ...scriptableCommand('pubsub', -2, [], queryHere),
+    subcommands: SUBCOMMANDS,
+    run: queryEverywhere,
+  },
   sessionCommand('monitor', 1, ['admin', 'noscript', 'loading', 'stale'], monitor),
 ];

@@ -121,7 +121,10 @@ export function readPeerMessage(kind: number, reader: FieldReader): PeerMessage 
     case KIND_HIBERNATE: {
       const [regionId, term, index] = [reader.read(), reader.read(), reader.read()];
       const payload = { regionId, term, index };
-      return { kind: 'hibernate', payload: reader.isDone ? payload : { ...payload, floor: reader.read() } };
+      return {
+        kind: 'hibernate',
+        payload: reader.isDone ? payload : { ...payload, floor: reader.read() },
+      };
     }
     default:
       return undefined;
@@ -130,7 +133,8 @@ export function readPeerMessage(kind: number, reader: FieldReader): PeerMessage 
 
 function writeIdentity(writer: FrameWriter, payload: IdentityMessage): void {
   writer.begin(KIND_IDENTITY);
-  for (const number of [payload.regionId, payload.from, payload.to, payload.identity]) writer.varint(number);
+  for (const number of [payload.regionId, payload.from, payload.to, payload.identity])
+    writer.varint(number);
   writer.bool(payload.isDecided);
   writer.end();
 }
@@ -174,7 +178,8 @@ function readRemoval(reader: FieldReader): PeerMessage {
 
 function writeMerge(writer: FrameWriter, payload: MergeMessage): void {
   writer.begin(KIND_MERGE);
-  for (const number of [payload.regionId, payload.into, payload.version, payload.index]) writer.varint(number);
+  for (const number of [payload.regionId, payload.into, payload.version, payload.index])
+    writer.varint(number);
   writer.u8(MERGE_STATES.indexOf(payload.state));
   writer.end();
 }

@@ -26,7 +26,8 @@ import { shown } from '../../engine/watch/watch-fixture.js';
 import { LocalMachine } from '../../members/local-machine.js';
 
 const TARGET = '/backups';
-const rowsOf = (db: ByteDb) => Array.from(db.scan(), ({ key, value }) => `${text(key)}=${text(value)}`);
+const rowsOf = (db: ByteDb) =>
+  Array.from(db.scan(), ({ key, value }) => `${text(key)}=${text(value)}`);
 
 /** Collects the changes of a watch until it ends. */
 function collect(watch: Watch): string[] {

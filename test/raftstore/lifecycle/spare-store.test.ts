@@ -7,7 +7,13 @@ it('a store that has none of the initial regions waits to be added, also after a
   await group.start(3, true);
   // The store receives the peers' bootstrap messages before they have agreed.
   for (const storeId of region.members) {
-    const payload = { regionId: 1, storeId, peerId: 10 + storeId, kept: undefined, isStarted: false };
+    const payload = {
+      regionId: 1,
+      storeId,
+      peerId: 10 + storeId,
+      kept: undefined,
+      isStarted: false,
+    };
     group.stores.get(3)?.store.receive(storeId, [{ kind: 'first-start', payload }]);
   }
   await group.pass(1000);

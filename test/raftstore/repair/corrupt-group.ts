@@ -94,7 +94,8 @@ export class CorruptGroup extends TwoRegions {
   async loseSharedBlock(storeId: number): Promise<void> {
     const { group } = this;
     const onlyFor = (regionId: number): void => {
-      group.isLost = (message) => message.kind === 'repair' && message.payload.regionId !== regionId;
+      group.isLost = (message) =>
+        message.kind === 'repair' && message.payload.regionId !== regionId;
     };
     onlyFor(2);
     this.store(storeId).store.repair.onCorruption(this.corruptBlock(storeId, 'x00'));

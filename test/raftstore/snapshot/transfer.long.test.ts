@@ -66,7 +66,8 @@ const isChunk = (message: PeerMessage): boolean =>
 function countRestarts(group: StoreGroup): () => number {
   let restarts = 0;
   group.isLost = (message) => {
-    if (message.kind === 'snapshot-chunk' && isChunk(message) && message.payload.at === 0) restarts++;
+    if (message.kind === 'snapshot-chunk' && isChunk(message) && message.payload.at === 0)
+      restarts++;
     return false;
   };
   return () => restarts;

@@ -187,7 +187,12 @@ export class Application {
     const db = await this.call(program, 'open', (env) =>
       options.multiProcess
         ? openMember(env, WORKDIR, options)
-        : openFor(env, WORKDIR, options, (core) => new ByteDb(env, core.workdir, core.options, core)),
+        : openFor(
+            env,
+            WORKDIR,
+            options,
+            (core) => new ByteDb(env, core.workdir, core.options, core),
+          ),
     );
     if (db !== undefined) this.#instances.push({ program, db });
   }
