@@ -322,7 +322,7 @@ groups:
           description: 'Send less, or add stores. "nokv top" shows the busy regions.'
 
   # Nodes raise alarms about their certificates. Gateways and backup followers have only the other metrics.
-  # What to do: docs/operations/security.md#certificate-alerts
+  # What to do: docs/operations/certificates.md#certificate-alerts
   - name: nokv-certificates
     rules:
       - alert: NokvCertificateExpiring

@@ -4,7 +4,7 @@
  *   npm run test:deploy -- --only systemd,rotation,migration,kubernetes,compose
  *
  *   systemd     follows docs/operations/deployment.md, adds a store, and replaces a lost disk
- *   rotation    replaces the CA, all certificates, a password and the secret under load, as docs/operations/security.md says
+ *   rotation    replaces the CA, all certificates, a password and the secret under load, as docs/operations says
  *   migration   migrates an embedded database onto the units, as docs/operations/migration.md says
  *   kubernetes  runs the pods of deploy/kubernetes with their probes, restarts them, and adds one
  *   compose     runs the services of deploy/compose, and uses them through their published ports

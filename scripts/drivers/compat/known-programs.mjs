@@ -152,7 +152,7 @@ export const WRITTEN_PROGRAMS = {
 
 const BEFORE_0_5 = ['0.3', '0.4'];
 
-/** A break is accepted only if another release conflicts with the program. docs/operations/upgrading.md lists the fixes for users. */
+/** A break is accepted only if another release conflicts with the program. docs/reference/compatibility.md lists the fixes. */
 export const ACCEPTED_BREAKS = [
   // Conflicts with 'compression may be auto' beside 'Compression has two members'.
   { releases: BEFORE_0_5, names: /^read \w+\.(Level)?(Open)?Options\.compression$/ },

@@ -59,7 +59,7 @@ class Rotation {
   }
 
   async replaceCa() {
-    await this.testbed.shell(steps('Replace the CA')[0]);
+    await this.testbed.shell(blocksOf('certificates.md', 'Replace the CA')[0]);
     await this.trust('both.pem');
     const create = [
       ...this.services.map(({ machine, name }) => `create-node ${machine.address} --name ${name}`),

@@ -4,7 +4,7 @@
  * Such a gateway opens its connections like any other client, and obeys no stored marker: it takes a head of an unknown type for a
  * string, and its reaper deletes the rows of that collection. A store therefore refuses the writes that only a gateway sends. It also
  * refuses to return a value in a newer layout, which the gateway would misread and `nokv export` would copy without its elements.
- * All other calls look like those of a plain client and stay allowed. See docs/operations/upgrading.md.
+ * All other calls look like those of a plain client and stay allowed. See docs/reference/earlier-releases.md.
  */
 import { FAMILY_DEFAULT } from '../../engine/key.js';
 import { hasNewLayout } from '../../redis/backend/embedded/new-layouts.js';
