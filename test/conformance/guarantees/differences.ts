@@ -15,9 +15,10 @@ const defined: Where = (_, kind) => kind === 'defined';
 
 const GUARANTEES = 'docs/reference/guarantees.md';
 const INDEXES = 'docs/guides/indexes.md';
+const INDEX_RULES = 'docs/reference/indexes.md';
 const LIMITS = 'docs/reference/limits.md';
 const PROCESSES = 'docs/guides/several-processes.md';
-const TRANSACTIONS = 'docs/guides/transactions.md';
+const TRANSACTIONS = 'docs/reference/transactions.md';
 
 export const DIFFERENCES = {
   'always syncs': [
@@ -63,7 +64,7 @@ export const DIFFERENCES = {
   ],
   'awaits earlier writes': [
     defined,
-    INDEXES,
+    INDEX_RULES,
     "It begins when the program's earlier puts, deletes and batches of all defined collections have ended",
   ],
   'commits blind writes': [
@@ -86,8 +87,8 @@ export const DIFFERENCES = {
     GUARANTEES,
     'or if the writes since its start exceed `transactionHistoryBytes`',
   ],
-  'has fewer calls': [defined, INDEXES, 'A defined collection has no `add`, `min` or `max`'],
-  'clears rows in steps': [defined, INDEXES, '`clear` works in steps'],
+  'has fewer calls': [defined, INDEX_RULES, 'A defined collection has no `add`, `min` or `max`'],
+  'clears rows in steps': [defined, INDEX_RULES, '`clear` works in steps'],
   'clears at once': [
     plain,
     GUARANTEES,
@@ -95,7 +96,7 @@ export const DIFFERENCES = {
   ],
   'holds all writes for a clear': [
     cluster,
-    GUARANTEES,
+    INDEX_RULES,
     'On a cluster, all writes to the collection wait.',
   ],
   'has no history window': [embedded, GUARANTEES, 'or on a cluster with [`asOf` or `staleMs`]'],
@@ -127,8 +128,8 @@ export const DIFFERENCES = {
   ],
   'merges changes': [
     defined,
-    INDEXES,
-    'concurrent writes to one key, a [watch](watch.md) may report only the last.',
+    INDEX_RULES,
+    'concurrent writes to one key, a [watch](../guides/watch.md) may report only the last.',
   ],
   'has cluster time': [
     cluster,
