@@ -38,12 +38,20 @@ export function dependsOnOtherRows({ key }: RowWrite): boolean {
   return typeof key !== 'string' && (isOwnerRow(key) || isInSection(LIBRARY_ROWS, key));
 }
 
+/** Returns the value of a row, from whichever family stores it. */
+export async function readRow(
+  store: Partial<Pick<RowStore, 'get'>>,
+  row: Uint8Array,
+): Promise<Uint8Array | undefined> {
+  const columnFamily = nameOfFamily(familyOfRow(row));
+  return (await store.get?.(storedKeyOfRow(row), { columnFamily }))?.value;
+}
+
 export async function hasRow(
   store: Partial<Pick<RowStore, 'get'>>,
   row: Uint8Array,
 ): Promise<boolean> {
-  const columnFamily = nameOfFamily(familyOfRow(row));
-  return (await store.get?.(storedKeyOfRow(row), { columnFamily })) !== undefined;
+  return (await readRow(store, row)) !== undefined;
 }
 
 /** Yields the rows of a span that lies within one reserved section. */

@@ -36,8 +36,11 @@ export async function startUi(
 }
 
 /** The test fails if the page throws, violates its content security policy, or requests anything from another origin. */
-export async function visit(link: string, width = 1280): Promise<Page> {
-  const context = await browser.newContext({ viewport: { width, height: 720 } });
+export async function visit(link: string, width = 1280, timezoneId?: string): Promise<Page> {
+  const context = await browser.newContext({
+    viewport: { width, height: 720 },
+    ...(timezoneId && { timezoneId }),
+  });
   const page = await context.newPage();
   const faults: string[] = [];
   page.setDefaultTimeout(60_000);

@@ -2,6 +2,7 @@
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import { open } from '../../src/index.js';
+import type { Place } from '../../src/ui/shared/messages.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { BrowserClient, queryOf } from './browser-client.js';
 
@@ -155,6 +156,125 @@ it('refuses a bad value, a stored key of a collection, and encodings that have c
   await expect(add(['later'], '')).rejects.toThrow('empty');
   await db.define('later');
   await expect(add(['later'], 'k')).rejects.toThrow('other encodings');
+});
+
+it('shows what a revert would change, and forgets a dismissed edit', async () => {
+  const { ui, users } = await start();
+  const first = await (await ui.editor(USERS, 'bob'))('bob@', 'rob@');
+  expect(await ui.call('previewRevert', first)).toMatchObject({
+    current: { text: '{"email":"rob@example.com"}' },
+    restored: { text: '{"email":"bob@example.com"}' },
+  });
+  const { place } = await ui.row(USERS, 'bob');
+  const added = await ui.call('save', {
+    place,
+    row: { key: 'cy' },
+    value: { form: 'tagged', text: '{}' },
+  });
+  await ui.call('dismiss', first);
+  expect(await ui.call('previewRevert', added)).toMatchObject({
+    current: { key: 'cy' },
+    restored: null,
+  });
+  await users.put('cy', { age: 1 });
+  await expect(ui.call('previewRevert', added)).rejects.toThrow('has changed meanwhile');
+  await ui.call('dismiss', added);
+  expect((await ui.call('status', {})).lastEdit).toBeUndefined();
+  await expect(ui.call('revert', added)).rejects.toThrow('no longer the last edit');
+});
+
+it('sets, removes and reverts an expiry, and refuses one that has passed', async () => {
+  const { ui, users, byEmail } = await start();
+  const editOf = async (expiry: string) => {
+    const { place, row } = await ui.row(USERS, 'bob');
+    return { place, row, value: row, expiry };
+  };
+  const [value, expiresAt] = [users.get('bob'), Date.parse('2999-01-31T11:00:00Z')];
+  await ui.call('save', await editOf('2999-01-31 12:00:00+01:00'));
+  expect(users.getEntry('bob')).toMatchObject({ value, expiresAt });
+  const removed = await ui.call('save', await editOf('never'));
+  expect([users.getEntry('bob')!.expiresAt, byEmail.get(['bob@example.com'])?.key]).toEqual([
+    0,
+    'bob',
+  ]);
+  await ui.call('revert', removed);
+  const [earliest, preview] = [Date.now(), await ui.call('preview', await editOf('2d'))];
+  expect(preview.expiresAt - 2 * 86_400_000).toBeGreaterThanOrEqual(earliest);
+  expect(preview.expiresAt - 2 * 86_400_000).toBeLessThanOrEqual(Date.now() + 1);
+  for (const bad of [
+    '',
+    '0',
+    '5',
+    '-1d',
+    '2001-01-01',
+    '2999-02-30',
+    '2999-01-31 12:00',
+    '99999999999d',
+  ])
+    await expect(ui.call('save', await editOf(bad)), bad).rejects.toThrow('Cannot use the expiry');
+  expect(users.getEntry('bob')).toMatchObject({ value, expiresAt });
+});
+
+it('keeps the stored bytes if only the expiry changes', async () => {
+  const { ui, db } = await start();
+  const plain = db.collection('plain', { valueEncoding: 'utf8' });
+  await plain.put('k', '{ "a": 1 }');
+  const { place, row } = await ui.row(queryOf(['plain']), 'k');
+  await ui.call('save', { place, row, value: row, expiry: '2999-01-01' });
+  expect(plain.getEntry('k')).toMatchObject({
+    value: '{ "a": 1 }',
+    expiresAt: Date.parse('2999-01-01'),
+  });
+});
+
+it('shows and edits MessagePack counters as numbers', async () => {
+  const { ui, db } = await start();
+  const counters = db.collection('counters', { keyEncoding: 'utf8', valueEncoding: 'msgpack' });
+  for (const [key, count] of Object.entries({ signups: 49, views: 12_345 }))
+    await counters.add(key, count);
+  await (
+    await ui.editor(queryOf(['counters']), 'signups')
+  )('49', '100');
+  expect(counters.get('signups')).toBe(100);
+});
+
+it.each([
+  ['msgpack', 49, ['bytes 1', 'json 1', 'msgpack 49']],
+  ['msgpack', 12_345, ['bytes \\xcd09', 'msgpack 12345']],
+  ['json', 'open', ['bytes "open"', 'json "open"']],
+  ['msgpack', { a: 1 }, undefined],
+  ['json', { a: 1 }, undefined],
+  ['utf8', 'plain words', undefined],
+] as const)(
+  'knows whether the bytes of the %s value %j prove their encoding',
+  async (valueEncoding, stored, readings) => {
+    const { ui, db } = await start();
+    await db
+      .collection<string, unknown>('plain', { keyEncoding: 'utf8', valueEncoding } as never)
+      .put('first key', stored);
+    const { place, row } = await ui.row(queryOf(['plain']), 'first key');
+    const value = { form: row.form, text: row.form === 'bytes' ? '00' : '7' };
+    for (const target of [row, { key: 'new' }]) {
+      const { doubts } = await ui.call('preview', { place, row: target, value });
+      expect(
+        doubts.map((doubt) => doubt.readings.map(({ encoding, text }) => `${encoding} ${text}`)),
+      ).toEqual(readings ? [readings] : []);
+    }
+    expect((await ui.call('preview', { place, row, value: row, expiry: '1d' })).doubts).toEqual([]);
+  },
+);
+
+it('doubts both encodings of an empty collection, and none of a defined one', async () => {
+  const { ui } = await start();
+  const partsOf = async (place: Place) =>
+    (
+      await ui.call('preview', { place, row: { key: 'k' }, value: { form: 'text', text: '7' } })
+    ).doubts.map(({ part }) => part);
+  expect(await partsOf({ path: ['empty'], keyEncoding: 'bytes', valueEncoding: 'bytes' })).toEqual([
+    'keyEncoding',
+    'valueEncoding',
+  ]);
+  expect(await partsOf((await ui.row(USERS, 'bob')).place)).toEqual([]);
 });
 
 it('writes nothing without --write', async () => {

@@ -111,7 +111,11 @@ async function findAndFix(
     'o1031new',
   ]);
 
-  await click(page, 'Revert');
+  expect(await page.getByRole('region', { name: 'Last change' }).count()).toBe(0);
+  await page.getByRole('button', { name: 'Next page' }).click();
+  await page.getByRole('rowheader', { name: 'o177' }).click();
+  await click(page, 'Revert…');
+  await click(page, 'Revert the edit');
   await expect.poll(() => orders.get('o177')).toEqual({ ...valueOf(77), state: 'paid' });
 }
 
@@ -354,6 +358,115 @@ describe.runIf(hasChromium())('nokv ui', () => {
     });
   });
 
+  it('keeps the bar of the last change with its row, and shows the difference before a revert', async () => {
+    const { workdir, defined } = await startWorkdir(true);
+    const page = await visit((await startUi(['--workdir', workdir, '--write'])).link);
+    const bar = page.getByRole('region', { name: 'Last change' });
+    await click(page, 'Add row');
+    await page.locator('.panel').getByLabel('Key').fill('new');
+    await retype(page, /.*/s, '{"number": 5}');
+    await save(page, 'Add the row');
+    await bar.getByRole('button', { name: 'Revert…' }).dblclick();
+    await bar.locator('del').getByText('"number": 5').waitFor();
+    expect(await defined.orders.has('new')).toBe(true);
+    await page.getByRole('rowheader', { name: 'o100' }).click();
+    await bar.waitFor({ state: 'detached' });
+
+    await click(page, 'Delete');
+    await click(page, 'Delete the row');
+    await bar.getByText('Deleted o100').waitFor();
+    await page.getByRole('link', { name: 'Overview' }).click();
+    await bar.waitFor({ state: 'detached' });
+    await page.goBack();
+    await click(page, 'Revert…');
+    await bar.locator('ins').getByText('"number": 1000').waitFor();
+    await click(page, 'Restore the row');
+    await bar.waitFor({ state: 'detached' });
+    expect(await defined.orders.get('o100')).toEqual(defined.valueOf(0));
+  });
+
+  it('edits an expiry beside a change of the value, and dismisses the bar for good', async () => {
+    const { workdir, defined } = await startWorkdir(true);
+    const page = await visit((await startUi(['--workdir', workdir, '--write'])).link);
+    await page.getByRole('rowheader', { name: 'o100' }).click();
+    await click(page, 'Edit');
+    await page.getByLabel('Expires').fill('400d');
+    const value = { ...defined.valueOf(0), state: 'paid' };
+    await defined.orders.put('o100', value, { keepExpiry: true });
+    await save(page);
+    await click(page, 'Apply my edit to the current row');
+    await click(page, 'Review');
+    const reviewed = (await page.locator('.difference ins').innerText()).replace('Expires: ', '');
+    await click(page, 'Save');
+    await sees(page, 'Saved o100');
+    expect(await defined.orders.getEntry('o100')).toMatchObject({
+      value,
+      expiresAt: Date.parse(reviewed.replace(' ', 'T')),
+    });
+    await click(page, 'Dismiss');
+    await page.getByText('Saved o100').waitFor({ state: 'detached' });
+    await page.reload();
+    await page.getByRole('button', { name: 'Edit', exact: true }).waitFor();
+    expect(await page.getByText('Saved o100').count()).toBe(0);
+  });
+
+  it('saves in a guessed encoding only after one confirmation, and in a chosen one at once', async () => {
+    const { workdir, db } = await startWorkdir(true);
+    const counters = db.collection('counters', { keyEncoding: 'utf8', valueEncoding: 'msgpack' });
+    await counters.add('signups', 49);
+    const page = await visit(
+      `${(await startUi(['--workdir', workdir, '--write'])).link}&collection=counters`,
+    );
+    const review = async (text: string) => {
+      await click(page, 'Edit');
+      await retype(page, /.*/s, text);
+      await click(page, 'Review');
+      await sees(page, 'Review your change');
+    };
+    await page.getByRole('rowheader', { name: 'signups' }).click();
+    await review('100');
+    expect(await page.locator('.readings dd').allTextContents()).toEqual(['1', '1', '49']);
+    expect(await page.getByRole('button', { name: 'Save' }).isDisabled()).toBe(true);
+    page.once('dialog', (dialog) => void dialog.accept());
+    await page.getByLabel('Encoding of the values').selectOption('msgpack');
+    await page.getByRole('cell', { name: '49' }).waitFor();
+    await review('1000');
+    await click(page, 'Save');
+    await expect.poll(() => counters.get('signups')).toBe(1000);
+
+    await page.getByRole('link', { name: 'counters' }).click();
+    await page.getByRole('rowheader', { name: 'signups' }).click();
+    await review('2000');
+    await page.getByLabel('My application stores values as msgpack').check();
+    await click(page, 'Save');
+    await page.locator('.panel .value').getByText('2000').waitFor();
+    await review('3000');
+    await click(page, 'Save');
+    await expect.poll(() => counters.get('signups')).toBe(3000);
+  });
+
+  it('takes a range on an index, and finds the dates that the panel shows in another zone', async () => {
+    const { workdir } = await startWorkdir(true);
+    const page = await visit(
+      (await startUi(['--workdir', workdir])).link,
+      1280,
+      'America/St_Johns',
+    );
+    await page.getByLabel('Order by').selectOption({ label: 'Index byNumber' });
+    await page.getByLabel('number from').fill('1005');
+    await page.getByLabel('number below').fill('1007');
+    await page.keyboard.press('Enter');
+    await sees(page, '2 entries');
+    await page.reload();
+    await expect.poll(() => keysOf(page)).toEqual(['o105', 'o106']);
+    await page.getByRole('rowheader', { name: 'o106' }).click();
+    const local = await page.locator('.panel .date small').innerText();
+    expect(local).toBe('1969-12-31 20:30:00.006-03:30');
+    await page.getByLabel('Search text').fill(local);
+    await page.keyboard.press('Enter');
+    await expect.poll(() => keysOf(page)).toEqual(['o106']);
+  });
+
   it('keeps an old tab away from the next database on its port', async () => {
     const [staging, live] = [await startWorkdir(true), await startWorkdir(true)];
     const first = await startUi(['--workdir', staging.workdir, '--write']);
@@ -417,7 +530,7 @@ describe.runIf(hasChromium())('nokv ui', () => {
     await page.locator('ins').getByText(`${markup}w`).waitFor();
     await hasOnlyText();
     await click(page, 'Save');
-    await sees(page, `Saved ${markup}k in ${markup}`);
+    await sees(page, `Saved ${markup}k`);
     expect(await page.title()).toBe(`${markup} · NoKV`);
     await page.getByRole('link', { name: 'Overview' }).click();
     await page.getByRole('region', { name: 'Space by collection' }).getByText(markup).waitFor();
@@ -457,6 +570,12 @@ describe.runIf(hasChromium())('nokv ui', () => {
     await page.getByLabel('Search text').fill('JOB 1999');
     await page.keyboard.press('Enter');
     await expect.poll(() => keysOf(page)).toEqual(['jobs']);
+    await page.getByRole('rowheader', { name: 'jobs' }).click();
+    await click(page, 'Next elements');
+    await sees(page, '100–199 of 2,000 elements');
+    await page.getByLabel('Go to position').fill('1950');
+    await page.keyboard.press('Enter');
+    await page.locator('.panel li', { hasText: '1999"job 1999"' }).waitFor();
     await page.getByRole('link', { name: 'Outside collections' }).click();
     await page.getByRole('rowheader', { name: 'user:1' }).click();
     await sees(page, 'Redis keys are read-only');

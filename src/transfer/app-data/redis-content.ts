@@ -27,7 +27,7 @@ const JSON_BYTES_MAX = 128 * MIB;
 const PORTION_ELEMENTS = 1024;
 const BYTES_NAME = '$bytes:';
 
-interface Elements {
+export interface Elements {
   readonly count: number;
   /** Returns the JSON of the elements in [from, to). */
   readonly slice: (from: number, to: number) => string[];
@@ -73,7 +73,8 @@ function joinedParts({ count, slice }: Elements): Buffer[] {
   return parts;
 }
 
-function elementsOf(collection: Collection): Elements {
+/** Gives access to the elements by their positions. @throws RedisError if the collection is damaged */
+export function elementsOf(collection: Collection): Elements {
   switch (collection.type) {
     case 'list': {
       const list = new List(collection);

@@ -1,6 +1,6 @@
 /** The rows of a collection, or the rows outside all collections. They pass through the same view as those of the data commands. */
 import { NokvError } from '../../base/errors.js';
-import { intersectRanges, isEmptyRange, type UserRange } from '../../base/key-range.js';
+import { byStart, intersectRanges, isEmptyRange, type UserRange } from '../../base/key-range.js';
 import { readableKey } from '../../base/text/escaped-text.js';
 import type { RowFilter } from '../../transfer/filter/row-filter.js';
 import { parseText } from '../../cli/format/key-format.js';
@@ -9,7 +9,7 @@ import { boundsOf, keyRangeOf } from '../../engine/key-range.js';
 import type { DefinedRows } from '../../indexes/defined-rows.js';
 import { isInternalName } from '../../indexes/format/layout.js';
 import { isHead, typeOfValue } from '../../redis/keyspace/head.js';
-import type { DecodedRow, ViewFlags } from '../../transfer/app-data/app-view.js';
+import type { DecodedRow, ShownRange, ViewFlags } from '../../transfer/app-data/app-view.js';
 import { grantedKeysOf } from '../../transfer/app-data/collection-grants.js';
 import { prefixOfRows } from '../../transfer/app-data/collections.js';
 import { withDefinition } from '../../transfer/app-data/definitions.js';
@@ -20,7 +20,9 @@ import type { RowStore, StoredRow } from '../../transfer/rows/row-store.js';
 import { VALUE_BYTES_MAX } from '../shared/limits.js';
 import type { Place, PlaceInfo, Query, RowCount } from '../shared/messages.js';
 import { guessEncodings } from './guess-encodings.js';
+import { indexRangeOf } from './index-query.js';
 import { countRange, estimateRange, exactRowsMax, indexSummaries } from './measures.js';
+import { readingsOf, storedReading } from './readings.js';
 import { type FoundRow, rangeFrom, type Selection, type ShownValue, type Start } from './table.js';
 import type { Table } from './table.js';
 import { jsonKeyText, plainValue, tooLarge } from './value-text.js';
@@ -59,36 +61,72 @@ export class CollectionTable implements Table {
     return new CollectionTable(store, flags, info, defined);
   }
 
-  walk(query: Query, start: Start): ReturnType<Table['walk']> {
+  async *walk(query: Query, start: Start): AsyncGenerator<readonly FoundRow[], void, void> {
     const { position, isReverse: reverse, limit } = start;
-    if (query.index !== undefined) return this.#walkIndex(query, start);
+    if (query.index !== undefined) {
+      const rows = this.#mustBeDefined();
+      const read = {
+        ...(await indexRangeOf(rows, query)),
+        after: position,
+        reverse,
+        limit,
+        adaptsPages: true,
+      };
+      return yield* (await queryIndex(rows, read)).pages;
+    }
     const from = rangeFrom(position && this.storedKey(position), start);
-    const range = intersectRanges(this.#rangeOf(query), from);
-    if (isEmptyRange(range)) return [];
-    return this.#store.scan({ ...boundsOf(range), reverse, ...(limit < Infinity && { limit }) });
-  }
-
-  async *#walkIndex(query: Query, start: Start): AsyncGenerator<readonly FoundRow[], void, void> {
-    const { position: after, isReverse: reverse, limit } = start;
-    const read = { ...indexQuery(query), after, reverse, limit, adaptsPages: true };
-    yield* (await queryIndex(this.#mustBeDefined(), read)).pages;
+    const ranges = this.#rangesOf(query.prefix).map((range) => intersectRanges(range, from));
+    for (const range of reverse ? ranges.reverse() : ranges) {
+      if (!isEmptyRange(range))
+        yield* this.#store.scan({
+          ...boundsOf(range),
+          reverse,
+          ...(limit < Infinity && { limit }),
+        });
+    }
   }
 
   async count(query: Query, signal: AbortSignal): Promise<RowCount | null> {
-    const range = this.#rangeOf(query);
-    if (query.index === undefined) return countRange(this.#store, range, signal);
-    const { rows } = await estimateRange(this.#store, range);
+    if (query.index === undefined) {
+      const counts = await Promise.all(
+        this.#rangesOf(query.prefix).map((range) => countRange(this.#store, range, signal)),
+      );
+      return {
+        rows: counts.reduce((sum, { rows }) => sum + rows, 0),
+        isExact: counts.every(({ isExact }) => isExact),
+      };
+    }
+    const { rows } = await estimateRange(this.#store, this.#rangeOf({}));
     if (rows > exactRowsMax(this.#store))
-      return query.values.length === 0 ? { rows, isExact: false } : null;
-    const all = { ...indexQuery(query), reverse: false, limit: Infinity };
-    return { rows: await countIndex(this.#mustBeDefined(), all, signal), isExact: true };
+      return query.values.length > 0 || query.from || query.below ? null : { rows, isExact: false };
+    const defined = this.#mustBeDefined();
+    const all = { ...(await indexRangeOf(defined, query)), reverse: false, limit: Infinity };
+    return { rows: await countIndex(defined, all, signal), isExact: true };
   }
 
-  #rangeOf({ index, prefix }: Query): UserRange {
-    const given = index === undefined && prefix ? { prefix: this.#shownKey(prefix) } : {};
+  /** Returns the keys with a prefix, in order. Each reading of the prefix has another type, so their ranges are disjoint. */
+  #rangesOf(prefix = ''): UserRange[] {
+    if (prefix === '') return [this.#rangeOf({})];
+    // A key that begins like JSON is shown in quotes, so such a prefix has only one reading.
+    if (this.info.keyEncoding !== 'ordered' || /^\s*["'[{]/.test(prefix))
+      return [this.#rangeOf({ prefix: this.#shownKey(prefix) })];
+    return readingsOf(prefix)
+      .map(({ json }) => this.#rangeOf({ prefix: Buffer.from(json) }))
+      .sort(byStart);
+  }
+
+  #rangeOf(given: ShownRange): UserRange {
     // At the top level, the view ends before the collections only if it gets no prefix.
     const whole = keyRangeOf(this.view.storedRange({}));
     return intersectRanges(whole, keyRangeOf(this.view.storedRange(given)));
+  }
+
+  async #hasKey(given: ShownRange): Promise<boolean> {
+    const range = this.#rangeOf(given);
+    if (isEmptyRange(range)) return false;
+    for await (const _ of this.#store.scan({ ...boundsOf(range), keysOnly: true, limit: 1 }))
+      return true;
+    return false;
   }
 
   #mustBeDefined(): DefinedRows {
@@ -130,6 +168,16 @@ export class CollectionTable implements Table {
     return key.subarray(this.#prefix.length);
   }
 
+  async seek(text: string): Promise<Uint8Array> {
+    if (this.info.keyEncoding !== 'ordered') return this.parseKey(text);
+    const json = await storedReading(text, {
+      hasValue: (value) => this.#hasKey({ prefix: Buffer.from(value) }),
+      hasBetween: (from, to) => this.#hasKey({ gte: Buffer.from(from), lt: Buffer.from(to) }),
+    });
+    return this.parseKey(json);
+  }
+
+  /** Returns the id of a key that is written as on the command line. @throws NokvError NOKV_INVALID */
   parseKey(text: string): Uint8Array {
     return this.idOf({ key: this.view.storedKey(this.#shownKey(text)) });
   }
@@ -187,9 +235,4 @@ function checkPath(path: Place['path']): void {
   throw new NokvError('NOKV_INVALID', 'Cannot open a part of a defined collection', {
     hint: 'Select the collection itself',
   });
-}
-
-/** Converts the values to JSON, in which a bare word is a string. */
-function indexQuery({ index = '', values }: Query): { index: string; values: string[] } {
-  return { index, values: values.map((text) => Buffer.from(parseText(text, 'json')).toString()) };
 }

@@ -5,8 +5,9 @@ import { readableKey } from '../../base/text/escaped-text.js';
 import type { RowFilter } from '../../transfer/filter/row-filter.js';
 import { parseKey } from '../../cli/format/key-format.js';
 import { boundsOf, keyRangeOf } from '../../engine/key-range.js';
+import { NodeClock } from '../../env/node-clock.js';
 import { isHead, typeOfValue } from '../../redis/keyspace/head.js';
-import type { ShownRow } from '../../transfer/app-data/app-view.js';
+import type { RowSource } from '../../transfer/app-data/app-view.js';
 import { RedisView } from '../../transfer/app-data/redis-view.js';
 import { decodedRedisKey } from '../../transfer/app-data/row-search.js';
 import { encodeRow } from '../../transfer/lines/row-line.js';
@@ -14,9 +15,10 @@ import type { RowStore, StoredRow } from '../../transfer/rows/row-store.js';
 import { VALUE_BYTES_MAX } from '../shared/limits.js';
 import type { PlaceInfo, Query, RowCount } from '../shared/messages.js';
 import { countRange, redisKeyRange } from './measures.js';
+import { readPart } from './redis-part.js';
 import { type FoundRow, rangeFrom, type Selection, type ShownValue, type Start } from './table.js';
 import type { Table } from './table.js';
-import { plainValue, tooLarge } from './value-text.js';
+import { plainValue } from './value-text.js';
 
 /** The rows of a collection take more memory than its JSON. */
 const SHOWN_ELEMENT_BYTES_MAX = 4 * VALUE_BYTES_MAX;
@@ -33,7 +35,7 @@ export class RedisTable implements Table {
   readonly #database: number;
   /** Reads whole collections, for filters and downloads. */
   readonly #view: RedisView;
-  /** Gives up on a collection that is too large to show. */
+  /** Gives up on a collection that is too large to show at once. */
   readonly #brief: RedisView;
 
   constructor(store: RowStore, database: number) {
@@ -46,14 +48,14 @@ export class RedisTable implements Table {
   walk({ prefix }: Query, start: Start): ReturnType<Table['walk']> {
     // The rows of the application's collections would count as keys of database 0.
     const own = this.#database === 0 ? redisKeyRange(0) : undefined;
-    const given = keyRangeOf(prefix ? { prefix: this.parseKey(prefix) } : {});
+    const given = keyRangeOf(prefix ? { prefix: this.#parseKey(prefix) } : {});
     const range = intersectRanges(intersectRanges(given, own), rangeFrom(start.position, start));
     if (isEmptyRange(range)) return [];
     return this.#view.heads(this.#store, { ...boundsOf(range), reverse: start.isReverse });
   }
 
   count({ prefix }: Query, signal: AbortSignal): Promise<RowCount> {
-    const range = redisKeyRange(this.#database, prefix ? this.parseKey(prefix) : undefined);
+    const range = redisKeyRange(this.#database, prefix ? this.#parseKey(prefix) : undefined);
     return countRange(this.#store, range, signal);
   }
 
@@ -61,7 +63,9 @@ export class RedisTable implements Table {
     const rows: FoundRow[] = [];
     let undecodable = 0;
     for (const row of page) {
-      const shown = isHead(row.value) ? await this.#shown(this.#view, row) : row;
+      const shown = isHead(row.value)
+        ? await orUnreadable(this.#view.shown(this.#store, row))
+        : row;
       if (shown === undefined) continue;
       if (shown instanceof NokvError) undecodable++;
       if (filter(row.key, shown instanceof NokvError ? undefined : decodedRedisKey(shown).value))
@@ -78,7 +82,11 @@ export class RedisTable implements Table {
     return key;
   }
 
-  parseKey(text: string): Uint8Array {
+  seek(text: string): Promise<Uint8Array> {
+    return Promise.resolve(this.#parseKey(text));
+  }
+
+  #parseKey(text: string): Uint8Array {
     return parseKey(text, 'escaped');
   }
 
@@ -86,29 +94,41 @@ export class RedisTable implements Table {
     return readableKey(key);
   }
 
-  async show(row: StoredRow): Promise<ShownValue | undefined> {
+  async show(row: StoredRow, from?: number): Promise<ShownValue | undefined> {
     const type = typeOfValue(row.value);
-    const shown = await this.#shown(this.#brief, row);
-    if (shown === undefined) return undefined;
-    if (shown instanceof NokvError)
-      return { form: 'bytes', content: row.value, type, notice: shown.message };
-    const { value, isValueJson } = shown;
-    if (value.length > VALUE_BYTES_MAX) return { ...tooLarge(value), type };
-    return isValueJson === true
-      ? { form: 'json', content: value, type }
-      : { ...plainValue(value), type };
+    if (from === undefined) {
+      const whole = await orUnreadable(this.#brief.shown(this.#store, row));
+      if (whole === undefined) return undefined;
+      if (!(whole instanceof NokvError) && whole.value.length <= VALUE_BYTES_MAX)
+        return whole.isValueJson === true
+          ? { form: 'json', content: whole.value, type }
+          : { ...plainValue(whole.value), type };
+    }
+    const part = await orUnreadable(this.#part(row, from ?? 0));
+    return part instanceof NokvError
+      ? { form: 'bytes', content: row.value, type, notice: part.message }
+      : part;
   }
 
-  /** Resolves to the error of a key that is corrupt or too large. */
-  #shown(view: RedisView, row: StoredRow): Promise<ShownRow | NokvError | undefined> {
-    return view.shown(this.#store, row).catch((error: unknown) => {
-      if (error instanceof NokvError && error.code === 'NOKV_ENCODING') return error;
-      throw error;
-    });
+  /** A client may have changed the value since its head was read, so the head is read again with the elements. */
+  #part({ key }: StoredRow, from: number): Promise<ShownValue | undefined> {
+    const read = async (source: RowSource): Promise<ShownValue | undefined> => {
+      const head = await this.#view.head(source, key);
+      return head && readPart(source, head, from, new NodeClock().nowMs());
+    };
+    return this.#store.atSnapshot?.(read) ?? read(this.#store);
   }
 
   async exportLine(row: StoredRow): Promise<string | undefined> {
     const shown = await this.#view.shown(this.#store, row);
     return shown && encodeRow(shown);
   }
+}
+
+/** Resolves to the error of a key that is corrupt or too large. */
+function orUnreadable<T>(read: Promise<T>): Promise<T | NokvError> {
+  return read.catch((error: unknown) => {
+    if (error instanceof NokvError && error.code === 'NOKV_ENCODING') return error;
+    throw error;
+  });
 }

@@ -24,7 +24,10 @@ function identityOf(
   shown: ShownValue,
 ): Pick<RowDetail, 'id' | 'key' | 'expiresAt' | 'revision'> {
   // The elements of a Redis collection can change while its own row stays the same.
-  const value = shown.type !== undefined && shown.notice === undefined ? shown.content : row.value;
+  const content =
+    shown.type !== undefined && shown.notice === undefined ? shown.content : row.value;
+  // The row of a large collection holds its size, which also changes with the elements outside the page.
+  const value = shown.part === undefined ? content : Buffer.concat([row.value, content]);
   return {
     id: asBuffer(table.idOf(row)).toString('base64url'),
     key: table.keyText(row),
@@ -70,7 +73,7 @@ function cellsOf(shown: ShownValue): Pick<ListedRow, 'fields' | 'isWide' | 'valu
 }
 
 export function rowDetail(table: Table, row: StoredRow, shown: ShownValue): RowDetail {
-  const { form, type, notice, content } = shown;
+  const { form, type, notice, content, part } = shown;
   const bytes = type !== undefined && notice === undefined ? content.length : row.value.length;
-  return { ...identityOf(table, row, shown), form, text: textOf(shown), bytes, type, notice };
+  return { ...identityOf(table, row, shown), form, text: textOf(shown), bytes, type, notice, part };
 }

@@ -1,6 +1,7 @@
 /**
  * Edits, adds and deletes single rows, and reverts the last edit. Each change is one serializable transaction, which writes only if the row
- * still has the revision that the user has seen. An edited row keeps its expiry time, and a defined collection keeps its indexes current.
+ * still has the revision that the user has seen. A row keeps its expiry time unless the edit names another, and a defined
+ * collection keeps its indexes current.
  */
 import type { Clock } from '../../base/env.js';
 import { NokvError } from '../../base/errors.js';
@@ -13,8 +14,18 @@ import { definedWriterOf, plainCheckOf } from '../../transfer/app-data/definitio
 import { placeOf, type RowStore, type StoredRow } from '../../transfer/rows/row-store.js';
 import { cut } from '../shared/json-tree.js';
 import { VALUE_BYTES_MAX } from '../shared/limits.js';
-import type { Edit, LastEdit, Place, Problem, RowDetail } from '../shared/messages.js';
+import type {
+  Calls,
+  Edit,
+  LastEdit,
+  Place,
+  Preview,
+  Problem,
+  RowDetail,
+} from '../shared/messages.js';
 import { CollectionTable } from './collection-table.js';
+import { doubtsOf } from './encoding-doubts.js';
+import { parseExpiry } from './expiry.js';
 import { revisionOf, rowDetail } from './row-display.js';
 import { decodeId, encodeId, openTable } from './row-listing.js';
 import type { Target } from './target.js';
@@ -73,11 +84,11 @@ export class RowEditor {
   }
 
   /** Returns a row for the panel, with the reason why it is read-only in itself. */
-  read(place: Place, id: string): Promise<RowDetail | null> {
+  read(place: Place, id: string, from?: number): Promise<RowDetail | null> {
     return this.#target.read(async (store) => {
       const table = await openTable(store, place);
       const row = await table.get(decodeId(id));
-      const shown = row && (await table.show(row));
+      const shown = row && (await table.show(row, from));
       if (row === undefined || shown === undefined) return null;
       const refusal = table instanceof CollectionTable ? refusalOfRow(table, row) : OF_REDIS;
       return { ...rowDetail(table, row, shown), refusal };
@@ -85,13 +96,23 @@ export class RowEditor {
   }
 
   /** Returns the row as the application would read it after the edit. @throws (rejects) NokvError NOKV_INVALID */
-  preview(edit: Edit): Promise<RowDetail> {
+  preview(edit: Edit): Promise<Preview> {
     return this.#target.read(async (store) => {
       const table = await tableToEdit(store, edit.place);
       const key = table.storedKey(idOf(table, edit));
-      const row = { key, value: storedValue(table, key, edit) ?? new Uint8Array(0), expiresAt: 0 };
-      return rowDetail(table, row, table.shownValue(row));
+      const current = 'id' in edit.row ? await store.get(key) : undefined;
+      const value = storedValue(table, key, edit) ?? new Uint8Array(0);
+      const row = { key, value, expiresAt: this.#expiryOf(edit, current) };
+      const isCertain =
+        table.info.isDefined || (current !== undefined && keepsValue(table, current, value));
+      const doubts = isCertain ? [] : await doubtsOf(store, edit.place, table.info, current);
+      return { ...rowDetail(table, row, table.shownValue(row)), doubts };
     });
+  }
+
+  #expiryOf({ expiry, row }: Edit, current: Content | undefined): number {
+    if (expiry !== undefined) return parseExpiry(expiry, this.#clock.nowMs());
+    return current?.expiresAt ?? ('key' in row ? (row.expiresAt ?? 0) : 0);
   }
 
   /** @throws (rejects) NokvError NOKV_CHANGED if the row has changed, NOKV_DUPLICATE, NOKV_INVALID, NOKV_READ_ONLY */
@@ -104,12 +125,10 @@ export class RowEditor {
       const next: Change['next'] = (current) => {
         const refusal = current && refusalOfRow(table, current);
         if (refusal !== undefined) throw errorOf(refusal);
-        return (
-          value && {
-            value,
-            expiresAt: current?.expiresAt ?? ('key' in edit.row ? (edit.row.expiresAt ?? 0) : 0),
-          }
-        );
+        if (value === undefined) return undefined;
+        // An edit of the expiry alone keeps the stored bytes, including the white space of JSON.
+        const isSame = current !== undefined && keepsValue(table, current, value);
+        return { value: isSame ? current.value : value, expiresAt: this.#expiryOf(edit, current) };
       };
       const revision = 'id' in edit.row ? edit.row.revision : '';
       const { before, after } = await apply(store, table, { id, revision, next });
@@ -125,20 +144,48 @@ export class RowEditor {
     });
   }
 
+  /** Returns the row as it is, and as `revert` would leave it. @throws (rejects) NokvError NOKV_CHANGED if `revert` would refuse */
+  previewRevert(number: number): Promise<ReturnType<Calls['previewRevert']>> {
+    return this.#target.read(async (store) => {
+      const { place, summary, before, after } = this.#revertible(number);
+      const table = await tableToEdit(store, place);
+      const key = table.storedKey(decodeId(summary.id));
+      const current = await store.get(key);
+      if (revisionOf(current) !== revisionOf(after)) throw changed(revisionOf(after), current);
+      const detailOf = (content: Content | undefined): RowDetail | null => {
+        const row = content && { ...content, key };
+        return row ? rowDetail(table, row, table.shownValue(row)) : null;
+      };
+      return { current: detailOf(after), restored: detailOf(before) };
+    });
+  }
+
+  /** Forgets an edit if it is still the last one, so that it can no longer be reverted. */
+  dismiss(number: number): void {
+    if (this.#last?.summary.number === number) this.#last = undefined;
+  }
+
+  #revertible(number: number): Applied {
+    if (this.#last?.summary.number !== number) {
+      throw new NokvError('NOKV_CHANGED', 'Cannot revert: this is no longer the last edit', {
+        hint: 'Nothing was written. Edit the row by hand',
+      });
+    }
+    const expiresAt = this.#last.before?.expiresAt ?? 0;
+    if (expiresAt === 0 || expiresAt > this.#clock.nowMs()) return this.#last;
+    throw new NokvError(
+      'NOKV_CHANGED',
+      'Cannot revert: the earlier expiry time of the row has passed',
+      {
+        hint: 'Nothing was written. Edit the row by hand, or add it again if it is still needed',
+      },
+    );
+  }
+
   /** Restores the stored bytes and the expiry time from before an edit, unless the row has changed since. @throws (rejects) as `save` */
   revert(number: number): Promise<LastEdit> {
     return this.#inTurn(async (store) => {
-      if (this.#last?.summary.number !== number) {
-        throw new NokvError('NOKV_CHANGED', 'Cannot revert: this is no longer the last edit', {
-          hint: 'Nothing was written. Edit the row by hand',
-        });
-      }
-      const { place, summary, before, after } = this.#last;
-      if (before !== undefined && before.expiresAt > 0 && before.expiresAt <= this.#clock.nowMs()) {
-        throw new NokvError('NOKV_CHANGED', 'Cannot revert: the row has expired since', {
-          hint: 'Nothing was written. Add the row again if it is still needed',
-        });
-      }
+      const { place, summary, before, after } = this.#revertible(number);
       const change = { id: decodeId(summary.id), revision: revisionOf(after), next: () => before };
       await apply(store, await tableToEdit(store, place), change);
       this.#last = undefined;
@@ -218,15 +265,27 @@ function refusalOfRow(
   };
 }
 
-/** JSON is edited as text, so it can lose nothing but white space. */
-function survivesRoundTrip({ view, info }: CollectionTable, row: StoredRow): boolean {
+/** Returns the bytes that a save of the unchanged text would store, or undefined if the row cannot be decoded. */
+function reencoded({ view }: CollectionTable, row: StoredRow): Uint8Array | undefined {
   try {
     const shown = view.shownRow(row, false);
-    const again = view.storedValue(shown.value, shown.key);
-    return info.valueEncoding === 'json' || Buffer.compare(again, row.value) === 0;
+    return view.storedValue(shown.value, shown.key);
   } catch {
-    return false;
+    return undefined;
   }
+}
+
+/** True if `value` comes from the unchanged text of the row. */
+function keepsValue(table: CollectionTable, row: StoredRow, value: Uint8Array): boolean {
+  const again = reencoded(table, row);
+  return again !== undefined && Buffer.compare(again, value) === 0;
+}
+
+/** JSON is edited as text, so it can lose nothing but white space. */
+function survivesRoundTrip(table: CollectionTable, row: StoredRow): boolean {
+  return table.info.valueEncoding === 'json'
+    ? reencoded(table, row) !== undefined
+    : keepsValue(table, row, row.value);
 }
 
 const errorOf = ({ code, message, hint }: Problem): NokvError =>

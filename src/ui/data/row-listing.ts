@@ -9,6 +9,7 @@ import type { Anchor, ListedRow, Place, Query, RowsEvent } from '../shared/messa
 import { CollectionTable } from './collection-table.js';
 import { RedisTable } from './redis-table.js';
 import { listedRow } from './row-display.js';
+import { shownTextFilter } from './shown-text-search.js';
 import type { FoundRow, Selection, Start, Table } from './table.js';
 
 /** A search without new matches reports its progress at this interval. */
@@ -38,7 +39,12 @@ export class RowListing {
   constructor(table: Table, query: Query, clock: Clock, signal: AbortSignal) {
     this.#table = table;
     this.#query = query;
-    this.#filter = viewFilter({ ...table.flags, where: query.where, contains: query.text });
+    const meets = viewFilter({ ...table.flags, where: query.where });
+    const hasText = query.text === '' ? undefined : shownTextFilter(query.text);
+    this.#filter =
+      meets && hasText
+        ? (key, value) => meets(key, value) && hasText(key, value)
+        : (meets ?? hasText);
     this.#clock = clock;
     this.#signal = signal;
   }
@@ -46,7 +52,7 @@ export class RowListing {
   /** Yields the events of one page. A search stops at the last match of the page, so it does not know whether another follows. */
   async *page(anchor: Anchor, limit: number): AsyncGenerator<RowsEvent, void, void> {
     const isSearch = this.#filter !== undefined;
-    const start = { ...this.#startOf(anchor), limit: isSearch ? Infinity : limit + 1 };
+    const start = { ...(await this.#startOf(anchor)), limit: isSearch ? Infinity : limit + 1 };
     let [left, read, undecodable, hasMore] = [limit, 0, 0, false];
     let reportedMs = this.#clock.monotonicMs();
     let last: FoundRow | undefined;
@@ -75,14 +81,14 @@ export class RowListing {
     yield { ...report([]), end: { hasMore, hasBehind: await this.#hasRowsBehind(start) } };
   }
 
-  #startOf({ kind, at }: Anchor): Omit<Start, 'limit'> {
+  async #startOf({ kind, at }: Anchor): Promise<Omit<Start, 'limit'>> {
     const isReverse = this.#query.isDescending !== (kind === 'before' || kind === 'last');
     if (kind !== 'key') {
       const position = kind === 'after' || kind === 'before' ? decodeId(at) : undefined;
       return { position, isInclusive: false, isReverse };
     }
     if (this.#query.index === undefined)
-      return { position: this.#table.parseKey(at), isInclusive: true, isReverse };
+      return { position: await this.#table.seek(at), isInclusive: true, isReverse };
     throw new NokvError('NOKV_INVALID', 'Cannot go to a key in the order of an index', {
       hint: 'Order the rows by their key',
     });
@@ -127,7 +133,7 @@ export class RowListing {
 
   /** Yields the lines of all matches, one group for each page of stored rows. A group may be empty. */
   async *exportLines(): AsyncGenerator<readonly string[], void, void> {
-    const start = { ...this.#startOf({ kind: 'first', at: '' }), limit: Infinity };
+    const start = { ...(await this.#startOf({ kind: 'first', at: '' })), limit: Infinity };
     for await (const { rows } of this.#steps(start)) {
       const lines: string[] = [];
       for (const row of rows) {

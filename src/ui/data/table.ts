@@ -4,7 +4,7 @@ import type { UserRange } from '../../base/key-range.js';
 import { keyAfter } from '../../engine/key-range.js';
 import type { ViewFlags } from '../../transfer/app-data/app-view.js';
 import type { StoredRow } from '../../transfer/rows/row-store.js';
-import type { PlaceInfo, Query, RowCount, ValueForm } from '../shared/messages.js';
+import type { PlaceInfo, Query, RowCount, ValueForm, ValuePart } from '../shared/messages.js';
 
 export interface FoundRow extends StoredRow {
   /** The position of the row's entry in an index. In key order, the position of a row is its id. */
@@ -30,6 +30,8 @@ export interface ShownValue {
   readonly type?: string | undefined;
   /** Explains why `content` is not the decoded value. */
   readonly notice?: string | undefined;
+  /** Set if `content` is only one page of a Redis value. */
+  readonly part?: ValuePart | undefined;
 }
 
 export interface Selection {
@@ -53,12 +55,15 @@ export interface Table {
   get(id: Uint8Array): Promise<StoredRow | undefined>;
   /** Returns the stored key without the prefix of the place. */
   idOf(row: Pick<StoredRow, 'key'>): Uint8Array;
-  /** Returns the id of the key that the user has typed. @throws NokvError NOKV_INVALID */
-  parseKey(text: string): Uint8Array;
-  /** Returns the text that `parseKey` reads back, or escaped bytes for a key that cannot be decoded. */
+  /** Returns the id at which a page begins for the key that the user has typed. @throws (rejects) NokvError NOKV_INVALID */
+  seek(text: string): Promise<Uint8Array>;
+  /** Returns the text that `seek` reads back, or escaped bytes for a key that cannot be decoded. */
   keyText(row: Pick<StoredRow, 'key'>): string;
-  /** Resolves to undefined if the row has ceased to exist. A value that cannot be decoded is returned as it is stored. */
-  show(row: StoredRow): Promise<ShownValue | undefined>;
+  /**
+   * Resolves to undefined if the row has ceased to exist. A value that cannot be decoded is returned as it is stored. `from` selects a page
+   * of a Redis value.
+   */
+  show(row: StoredRow, from?: number): Promise<ShownValue | undefined>;
   /** Returns the row's line in the format of `nokv export`. @throws (rejects) NokvError NOKV_ENCODING */
   exportLine(row: StoredRow): Promise<string | undefined>;
 }

@@ -4,7 +4,6 @@ import { useEffect, useLayoutEffect, useState } from 'preact/hooks';
 import type { Catalog, Problem, Status } from '../shared/messages.js';
 import { Blank, Button, Failed, ProblemNotice } from './controls.js';
 import { type Loaded, useCall, useCounter, useInterval } from './hooks.js';
-import { LastEditBar } from './last-edit.js';
 import { OverviewPage } from './overview/overview-page.js';
 import { RowsPage } from './rows/rows-page.js';
 import { Sidebar } from './sidebar.js';
@@ -63,9 +62,6 @@ export function App(): JSX.Element {
         {view.page === 'overview' && <OverviewPage {...shared} />}
         {view.page === 'tree' && <TreePage {...{ view, navigate, menu, rowsProblem }} />}
         {view.page === 'start' && <StartPage {...{ status, catalog, navigate, menu, onChanged }} />}
-        {status?.lastEdit && (
-          <LastEditBar key={status.lastEdit.number} edit={status.lastEdit} onReverted={onChanged} />
-        )}
       </main>
     </div>
   );

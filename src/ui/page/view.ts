@@ -28,6 +28,14 @@ export function viewOf(place: Place, index?: string): View {
 export const OVERVIEW: View = { ...viewOf({ path: [] }), page: 'overview' };
 export const TREE: View = { ...OVERVIEW, page: 'tree' };
 
+/** The parts of a query that belong to one order of the rows, without their values. */
+export const NO_BOUNDS = {
+  values: [],
+  from: undefined,
+  below: undefined,
+  prefix: undefined,
+} as const;
+
 /** Returns the view with a changed query, at its first page. */
 export function withQuery(view: View, change: Partial<Query>): View {
   return { ...view, query: { ...view.query, ...change }, anchor: FIRST };
@@ -55,6 +63,8 @@ export function hashOf({ page, query, anchor, row, isFollowing }: View): string 
     values: place.valueEncoding,
     index: query.index,
     is: query.values,
+    from: query.from || undefined,
+    below: query.below || undefined,
     prefix: query.prefix || undefined,
     descending: flag(query.isDescending),
     where: query.where,
@@ -89,6 +99,8 @@ export function parseHash(hash: string): View {
       place,
       index: one('index'),
       values: params.getAll('is'),
+      from: one('from'),
+      below: one('below'),
       prefix: one('prefix'),
       isDescending: params.has('descending'),
       where: params.getAll('where'),

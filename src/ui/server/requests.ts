@@ -30,6 +30,8 @@ const query = v.object({
   place,
   index: v.optional(text),
   values: texts,
+  from: v.optional(text),
+  below: v.optional(text),
   prefix: v.optional(text),
   isDescending: v.boolean(),
   where: texts,
@@ -51,11 +53,13 @@ const edit = v.pipe(
     value: v.optional(
       v.object({ form: v.picklist(['json', 'tagged', 'text', 'bytes']), text: v.string() }),
     ),
+    expiry: v.optional(text),
   }),
   v.check(({ row, value }) => 'id' in row || value !== undefined),
 );
 
 const nothing = v.object({});
+const lastEdit = v.object({ number: v.number() });
 
 const SCHEMAS: { readonly [N in keyof Routes]: v.GenericSchema<unknown, RequestOf<N>> } = {
   session: v.object({ ticket: text }),
@@ -63,10 +67,12 @@ const SCHEMAS: { readonly [N in keyof Routes]: v.GenericSchema<unknown, RequestO
   catalog: nothing,
   count: v.object({ query }),
   reread: v.object({ query, ids: v.pipe(v.array(id), v.maxLength(TABLE_ROWS_MAX)) }),
-  row: v.object({ place, id }),
+  row: v.object({ place, id, from: v.optional(integer(0, Number.MAX_SAFE_INTEGER)) }),
   preview: edit,
   save: edit,
-  revert: v.object({ number: v.number() }),
+  previewRevert: lastEdit,
+  revert: lastEdit,
+  dismiss: lastEdit,
   sizes: nothing,
   storage: nothing,
   space: nothing,

@@ -48,10 +48,15 @@ export class Routes {
       count: ({ query }, signal) =>
         target.read(async (store) => (await openTable(store, query.place)).count(query, signal)),
       reread: ({ query, ids }, signal) => this.#list(query, signal, (rows) => rows.reread(ids)),
-      row: ({ place, id }) => editor.read(place, id),
+      row: ({ place, id, from }) => editor.read(place, id, from),
       preview: (edit) => editor.preview(edit),
       save: (edit) => editor.save(edit),
+      previewRevert: ({ number }) => editor.previewRevert(number),
       revert: ({ number }) => editor.revert(number),
+      dismiss: ({ number }) => {
+        editor.dismiss(number);
+        return null;
+      },
       sizes: (_, signal) => target.read((store) => readSizes(store, clock, signal)),
       storage: (_, signal) => overview.storage(signal),
       space: (_, signal) => overview.space(signal),

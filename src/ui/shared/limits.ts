@@ -12,6 +12,10 @@ export const CELL_LENGTH_MAX = 200;
 export const VALUE_BYTES_MAX = 2 * 1024 * 1024;
 /** The panel shows this many bytes of a larger value. */
 export const EXCERPT_BYTES = 16 * 1024;
+/** The panel shows this many elements of a Redis collection at a time, or fewer if they exceed VALUE_BYTES_MAX together. */
+export const PART_ELEMENTS = 100;
+/** The panel shows this many bytes at a time of a Redis string above VALUE_BYTES_MAX. */
+export const PART_BYTES = 64 * 1024;
 /** The maximum size of a request body. The text of an edit can be several times as large as its stored value. */
 export const REQUEST_BYTES_MAX = 32 * 1024 * 1024;
 /** The sidebar lists this many collections. The others can be opened by name. */

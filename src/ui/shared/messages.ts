@@ -14,13 +14,16 @@ export interface Place {
   readonly valueEncoding?: EncodingName | undefined;
 }
 
-/** Selects and orders the rows of a place. Keys and values are written as on the command line. */
+/** Selects and orders the rows of a place. Keys and values are written as on the command line, or as the page shows them. */
 export interface Query {
   readonly place: Place;
   /** The index that orders the rows, instead of the key. */
   readonly index?: string | undefined;
   /** The values of the first fields of the index. */
   readonly values: readonly string[];
+  /** The range of the index field that follows those with `values`. It includes `from`, and excludes `below`. */
+  readonly from?: string | undefined;
+  readonly below?: string | undefined;
   /** A prefix of the keys. It applies only without an index. */
   readonly prefix?: string | undefined;
   readonly isDescending: boolean;
@@ -112,6 +115,15 @@ export interface RowsEvent {
 /** `json` is plain JSON, `tagged` is JSON with tags such as `$date`, and `bytes` is hexadecimal. */
 export type ValueForm = 'json' | 'tagged' | 'text' | 'bytes';
 
+/** The page [from, to) of a Redis value. It counts the bytes of a string, and the elements of any other type. */
+export interface ValuePart {
+  readonly from: number;
+  readonly to: number;
+  readonly total: number;
+  /** The size of a full page. */
+  readonly step: number;
+}
+
 export interface RowDetail {
   readonly id: string;
   readonly key: string;
@@ -124,8 +136,22 @@ export interface RowDetail {
   readonly type?: string | undefined;
   /** Explains why the value is shown as bytes, or only in part. */
   readonly notice?: string | undefined;
+  /** Set if `text` is only one page of a Redis value. */
+  readonly part?: ValuePart | undefined;
   /** Explains why the row cannot be edited. */
   readonly refusal?: Problem | undefined;
+}
+
+/** An encoding that an edit would use, although the stored bytes do not prove that the application uses it. */
+export interface Doubt {
+  readonly part: 'keyEncoding' | 'valueEncoding';
+  /** How a stored key or value reads in each encoding that accepts it. The list is empty if no row is stored. */
+  readonly readings: readonly { readonly encoding: EncodingName; readonly text: string }[];
+}
+
+export interface Preview extends RowDetail {
+  /** Before it saves, the page has the user confirm each of these encodings that the user has not chosen. */
+  readonly doubts: readonly Doubt[];
 }
 
 /** A change of one row. Its place names both encodings. */
@@ -137,6 +163,8 @@ export interface Edit {
     | { readonly key: string; readonly expiresAt?: number | undefined };
   /** The new value. A delete has none. */
   readonly value?: { readonly form: ValueForm; readonly text: string } | undefined;
+  /** The new expiry: `never`, a duration from now, a day, or a time with a zone. Without it, the row keeps its expiry time. */
+  readonly expiry?: string | undefined;
 }
 
 /** The edit that `revert` would take back. */
@@ -264,11 +292,19 @@ export interface Calls {
   count(request: { query: Query }): RowCount | null;
   /** Reads rows again. The result has null for a row that is gone. */
   reread(request: { query: Query; ids: readonly string[] }): (ListedRow | null)[];
-  row(request: { place: Place; id: string }): RowDetail | null;
+  /** `from` selects a page of a Redis value. Without it, the result has the whole value if that is small enough, and else the first page. */
+  row(request: { place: Place; id: string; from?: number | undefined }): RowDetail | null;
   /** Returns the row as it would be stored. */
-  preview(request: Edit): RowDetail;
+  preview(request: Edit): Preview;
   save(request: Edit): LastEdit;
+  /** Returns the row as it is, and as `revert` would leave it. Null stands for an absent row. */
+  previewRevert(request: { number: number }): {
+    current: RowDetail | null;
+    restored: RowDetail | null;
+  };
   revert(request: { number: number }): LastEdit;
+  /** Forgets an edit if it is still the last one. */
+  dismiss(request: { number: number }): null;
   sizes(request: object): PlaceSize[];
   storage(request: object): Storage;
   space(request: object): Space;

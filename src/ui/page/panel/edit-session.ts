@@ -3,15 +3,18 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { prettyJson } from '../../shared/json-tree.js';
 import { mergeEdit, WHOLE_VALUE } from '../../shared/merge-edit.js';
 import type {
+  Doubt,
   Edit,
   LastEdit,
   Place,
+  Preview,
   Problem,
   RowDetail,
   ValueForm,
 } from '../../shared/messages.js';
 import { call, problemIn, UNREACHABLE } from '../api.js';
-import { unsaved } from '../view.js';
+import { placeId, unsaved } from '../view.js';
+import { zonedTime } from './value-view.js';
 
 /** `row` is the row as the user has seen it. */
 export type Intent =
@@ -28,10 +31,14 @@ export interface EditState {
   readonly replacements: number;
   /** The expiry time of a new row, or 0. It is that of the deleted row that the new one replaces. */
   readonly expiresAt: number;
+  /** The expiry that the user has typed. While it is undefined, the row keeps its expiry time. */
+  readonly expiry: string | undefined;
+  /** True if the user has confirmed the encodings in `doubts` during this review. */
+  readonly isConfirmed: boolean;
   /** The fields in which the edit replaces the change of another writer. */
   readonly overwritten: readonly string[];
   /** The row as it would be stored. It is set during the review. */
-  readonly preview: RowDetail | undefined;
+  readonly preview: Preview | undefined;
   /** The current row after a conflict, or null if it is gone. */
   readonly current: RowDetail | null | undefined;
   readonly problem: Problem | undefined;
@@ -39,6 +46,10 @@ export interface EditState {
 }
 
 export interface EditSession extends EditState {
+  /** The place with the encodings of the edit. */
+  readonly place: Place;
+  /** The guessed encodings that the user must confirm before the save. */
+  readonly doubts: readonly Doubt[];
   readonly set: (change: Partial<EditState>) => void;
   readonly review: () => void;
   readonly save: () => void;
@@ -63,6 +74,34 @@ export function editableText({ form, text }: Pick<RowDetail, 'form' | 'text'>): 
     .join('\n');
 }
 
+export const editableExpiry = (expiresAt: number): string =>
+  expiresAt === 0 ? 'never' : zonedTime(expiresAt);
+
+/** The encodings that the user has confirmed with a save since the page was loaded. */
+const confirmed = new Set<string>();
+const confirmationOf = (place: Place, { part }: Doubt): string =>
+  JSON.stringify([placeId(place), part, place[part]]);
+
+/** Returns the doubts about the encodings that the user has neither chosen above the table nor confirmed before. */
+function openDoubts(preview: Preview | undefined, place: Place, chosen: Place): Doubt[] {
+  return (preview?.doubts ?? []).filter(
+    (doubt) =>
+      chosen[doubt.part] !== place[doubt.part] && !confirmed.has(confirmationOf(place, doubt)),
+  );
+}
+
+/** After the review, the edit names the time that the review has shown, because a duration would count from the save. */
+function editOf(place: Place, { kind }: Intent, state: EditState): Edit {
+  const { base, key, form, text, expiresAt, expiry, preview } = state;
+  const reviewedMs = expiry === undefined ? 0 : (preview?.expiresAt ?? 0);
+  return {
+    place,
+    row: base === undefined ? { key, expiresAt } : { id: base.id, revision: base.revision },
+    value: kind === 'delete' ? undefined : { form, text },
+    expiry: reviewedMs > 0 ? new Date(reviewedMs).toISOString() : expiry,
+  };
+}
+
 function firstState({ row }: Intent, { valueEncoding }: Place): EditState {
   const form =
     row?.form ??
@@ -80,6 +119,8 @@ function firstState({ row }: Intent, { valueEncoding }: Place): EditState {
     text,
     replacements: 0,
     expiresAt: 0,
+    expiry: undefined,
+    isConfirmed: false,
     overwritten: [],
     isBusy: false,
     ...none,
@@ -87,12 +128,31 @@ function firstState({ row }: Intent, { valueEncoding }: Place): EditState {
 }
 
 /** The fields that the user has not touched get their current values, so the edit does not undo the other writer's change. */
-function rebased({ base, current, form, text, replacements }: EditState): Partial<EditState> {
+function rebased({
+  base,
+  current,
+  form,
+  text,
+  expiry,
+  replacements,
+}: EditState): Partial<EditState> {
   const next = { base: current ?? undefined, current: undefined, problem: undefined };
   if (!base) return next;
   if (!current) return { ...next, expiresAt: base.expiresAt > Date.now() ? base.expiresAt : 0 };
+  const ofExpiry =
+    expiry !== undefined && current.expiresAt !== base.expiresAt ? ['the expiry'] : [];
+  if (current.form === form && text === editableText(base))
+    return {
+      ...next,
+      text: editableText(current),
+      overwritten: ofExpiry,
+      replacements: replacements + 1,
+    };
   if (!isJson(form) || current.form !== form)
-    return { ...next, overwritten: current.text === base.text ? [] : [WHOLE_VALUE] };
+    return {
+      ...next,
+      overwritten: current.text === base.text ? ofExpiry : [WHOLE_VALUE, ...ofExpiry],
+    };
   try {
     JSON.parse(text);
   } catch {
@@ -102,11 +162,18 @@ function rebased({ base, current, form, text, replacements }: EditState): Partia
     };
   }
   const { json, overwritten } = mergeEdit(base.text, text, current.text);
-  return { ...next, text: prettyJson(json), overwritten, replacements: replacements + 1 };
+  return {
+    ...next,
+    text: prettyJson(json),
+    overwritten: [...overwritten, ...ofExpiry],
+    replacements: replacements + 1,
+  };
 }
 
+/** `shownPlace` has the encodings that the table uses, and `chosen` only those that the user has chosen. */
 export function useEditSession(
   shownPlace: Place,
+  chosen: Place,
   intent: Intent,
   onSaved: (edit: LastEdit) => void,
 ): EditSession {
@@ -114,11 +181,11 @@ export function useEditSession(
   const [[place, first]] = useState(() => [shownPlace, firstState(intent, shownPlace)] as const);
   const [state, setState] = useState(first);
   const set = (change: Partial<EditState>): void => setState((last) => ({ ...last, ...change }));
-  const { base, key, form, text, expiresAt, isBusy } = state;
+  const { base, key, text, expiry, isBusy } = state;
   useLayoutEffect(() => {
-    unsaved.isSet = text !== first.text || key !== first.key;
+    unsaved.isSet = text !== first.text || key !== first.key || expiry !== undefined;
     return () => void (unsaved.isSet = false);
-  }, [text, key]);
+  }, [text, key, expiry]);
   const isOpen = useRef(true);
   useLayoutEffect(
     () => () => {
@@ -127,11 +194,8 @@ export function useEditSession(
     },
     [],
   );
-  const edit: Edit = {
-    place,
-    row: base === undefined ? { key, expiresAt } : { id: base.id, revision: base.revision },
-    value: intent.kind === 'delete' ? undefined : { form, text },
-  };
+  const edit = editOf(place, intent, state);
+  const doubts = openDoubts(state.preview, place, chosen);
   const step = (work: () => Promise<Partial<EditState>>): void => {
     if (isBusy) return;
     set({ isBusy: true, problem: undefined });
@@ -140,8 +204,13 @@ export function useEditSession(
       .then((change) =>
         setState((last) => {
           // The user may have typed meanwhile, and a preview of the earlier text must not lead to a save of the new one.
-          const preview = last.text === text && last.key === key ? change.preview : undefined;
-          return { ...last, ...change, preview, isBusy: false };
+          const isSame = last.text === text && last.key === key && last.expiry === expiry;
+          return {
+            ...last,
+            ...change,
+            preview: isSame ? change.preview : undefined,
+            isBusy: false,
+          };
         }),
       );
   };
@@ -151,7 +220,8 @@ export function useEditSession(
       const saved = await call('save', edit).finally(
         () => isOpen.current && (unsaved.isSaving = false),
       );
-      // If the user has left the form, another row may be open, and the bar of the last edit reports the save.
+      for (const doubt of doubts) confirmed.add(confirmationOf(place, doubt));
+      // If the user has left the form, another row may be open.
       if (isOpen.current) onSaved(saved);
       return {};
     } catch (error) {
@@ -164,8 +234,10 @@ export function useEditSession(
   };
   return {
     ...state,
+    place,
+    doubts,
     set,
-    review: () => step(async () => ({ preview: await call('preview', edit) })),
+    review: () => step(async () => ({ preview: await call('preview', edit), isConfirmed: false })),
     save: () => step(save),
     rebase: () => set(rebased(state)),
   };

@@ -4,14 +4,15 @@ import { useLayoutEffect, useRef } from 'preact/hooks';
 import type { LastEdit, Place, PlaceInfo } from '../../shared/messages.js';
 import { Button, Notice, ProblemNotice } from '../controls.js';
 import { CodeEditor } from './code-editor.js';
-import { Difference } from './difference.js';
 import {
-  editableText,
+  editableExpiry,
   type EditSession,
   type Intent,
   isJson,
   useEditSession,
 } from './edit-session.js';
+import { EncodingCheck } from './encoding-check.js';
+import { RowDifference } from './row-difference.js';
 import { expiryText } from './value-view.js';
 
 const HELP = {
@@ -27,20 +28,37 @@ const HELP = {
 
 interface FormProps {
   readonly place: Place;
+  /** The place with only the encodings that the user has chosen. */
+  readonly chosen: Place;
   readonly info: PlaceInfo;
   readonly intent: Intent;
   readonly onSaved: (edit: LastEdit) => void;
   readonly onCancel: () => void;
 }
 
-export function RowForm({ place, info, intent, onSaved, onCancel }: FormProps): JSX.Element {
-  const session = useEditSession(place, intent, onSaved);
+export function RowForm({
+  place,
+  chosen,
+  info,
+  intent,
+  onSaved,
+  onCancel,
+}: FormProps): JSX.Element {
+  const session = useEditSession(place, chosen, intent, onSaved);
   const { base, preview, current, problem, isBusy, set } = session;
   const isDelete = intent.kind === 'delete';
   const isReview = isDelete || preview !== undefined;
   const isUnchanged =
-    !isDelete && base !== undefined && preview?.text === base.text && preview.form === base.form;
-  const isBlocked = isBusy || current !== undefined || isUnchanged;
+    !isDelete &&
+    base !== undefined &&
+    preview?.text === base.text &&
+    preview.form === base.form &&
+    preview.expiresAt === base.expiresAt;
+  const isBlocked =
+    isBusy ||
+    current !== undefined ||
+    isUnchanged ||
+    (session.doubts.length > 0 && !session.isConfirmed);
   const submit = (event: Event): void => {
     event.preventDefault();
     if (!isBlocked) (isReview ? session.save : session.review)();
@@ -96,7 +114,8 @@ function Fields(props: {
   readonly isHidden: boolean;
   readonly onCancel: () => void;
 }): JSX.Element {
-  const { base, key, form, text, replacements, isBusy, set } = props.session;
+  const { base, key, form, text, expiry, replacements, isBusy, set } = props.session;
+  const keptExpiry = editableExpiry((base ?? props.session).expiresAt);
   const keyInput = useRef<HTMLInputElement>(null);
   const wantsKey = base === undefined && key === '';
   useLayoutEffect(() => (wantsKey ? keyInput.current?.focus() : undefined), []);
@@ -126,6 +145,22 @@ function Fields(props: {
         onEscape={props.onCancel}
       />
       <p class="soft">{HELP[form]} Your application's schema is not applied.</p>
+      <label>
+        Expires
+        <input
+          autocomplete="off"
+          spellcheck={false}
+          required
+          placeholder="never, 12h, 7d, or a time with a zone"
+          title="never, a duration such as 30m, 12h or 7d, or a time such as 2030-01-31 12:00:00Z"
+          readOnly={isBusy}
+          value={expiry ?? keptExpiry}
+          onInput={({ currentTarget: { value } }) =>
+            set({ expiry: value === keptExpiry ? undefined : value })
+          }
+          onKeyDown={(event) => event.key === 'Escape' && props.onCancel()}
+        />
+      </label>
     </div>
   );
 }
@@ -136,8 +171,8 @@ function Review(props: {
   readonly isDelete: boolean;
   readonly isUnchanged: boolean;
 }): JSX.Element {
-  const { base, preview } = props.session;
-  const { expiresAt } = base ?? props.session;
+  const { base, preview, place, doubts, isConfirmed, set } = props.session;
+  const expiresAt = preview?.expiresAt ?? 0;
   const { valueEncoding } = props.info;
   const heading = useRef<HTMLHeadingElement>(null);
   useLayoutEffect(() => heading.current?.focus(), []);
@@ -153,14 +188,20 @@ function Review(props: {
         {title}
       </h3>
       {props.isUnchanged ? (
-        <Notice tone="info">The value is the same as before, so there is nothing to save.</Notice>
+        <Notice tone="info">The row is the same as before, so there is nothing to save.</Notice>
       ) : (
-        <Difference before={base && editableText(base)} after={preview && editableText(preview)} />
+        <RowDifference before={base} after={preview} />
       )}
-      {!props.isDelete && !props.isUnchanged && (
+      {doubts.length > 0 && !props.isUnchanged && (
+        <EncodingCheck
+          {...{ doubts, place, isConfirmed }}
+          onChange={(isSet) => set({ isConfirmed: isSet })}
+        />
+      )}
+      {preview && preview.text !== base?.text && (
         <Notice tone="warning" title="Your application's schema is not applied">
           Make sure that the application can read this value.
-          {!props.info.isDefined && (
+          {!props.info.isDefined && doubts.length === 0 && (
             <>
               {' '}
               It is stored with the encoding <code>{valueEncoding}</code>. If your application uses
@@ -172,7 +213,7 @@ function Review(props: {
       <p class="soft">
         {!props.isDelete &&
           (expiresAt > 0
-            ? `The row still expires ${expiryText(expiresAt)}. `
+            ? `The row ${expiresAt === base?.expiresAt ? 'still ' : ''}expires ${expiryText(expiresAt)}. `
             : 'The row does not expire. ')}
         {hasIndexes && 'The indexes change with the row. '}
         You can revert the last change.
@@ -212,9 +253,7 @@ function Conflict({
         {current &&
           (isSameValue ? 'Only its expiry time has changed.' : 'This is the other change:')}
       </Notice>
-      {base && current && !isSameValue && (
-        <Difference before={editableText(base)} after={editableText(current)} context={1} />
-      )}
+      {base && current && <RowDifference before={base} after={current} context={1} />}
       {(current || !isDelete) && (
         <Button label={current ? onward : 'Add my edit as a new row'} onClick={rebase} />
       )}

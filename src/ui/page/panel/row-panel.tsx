@@ -4,11 +4,15 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { bytesText } from '../../../pd/ui/format.js';
 import type { LastEdit, Place, PlaceInfo, RowDetail, Status } from '../../shared/messages.js';
 import { Blank, Button, Failed, Notice, ProblemNotice } from '../controls.js';
-import { useCall, useCounter, useShortcuts } from '../hooks.js';
+import { type Loaded, useCall, useCounter, useShortcuts } from '../hooks.js';
 import { mayDiscard, type Navigate, NEW_ROW, unsaved, type View } from '../view.js';
 import type { Intent } from './edit-session.js';
+import { LastEditBar, lastEditIn } from './last-edit.js';
+import { PartPager } from './part-pager.js';
 import { RowForm } from './row-form.js';
-import { expiryText, localTime, ValueView } from './value-view.js';
+import { expiryText, ValueView, zonedTime } from './value-view.js';
+
+const GONE = 'It has been deleted, or it has expired. Select another row.';
 
 interface PanelProps {
   readonly view: View;
@@ -32,6 +36,19 @@ export function usePanelFocus(hasForm: boolean): { current: HTMLElement | null }
   return panel;
 }
 
+/** Reads the open row. A Redis value is read in pages, and each page stays visible until the next one has arrived. */
+function useRow(
+  place: Place,
+  id: string,
+  version: string,
+): Loaded<RowDetail | null> & { readonly goTo: (from: number) => void } {
+  const [from, goTo] = useState(place.redis === undefined ? undefined : 0);
+  const loaded = useCall('row', id === NEW_ROW ? null : { place, id, from }, version);
+  const shown = useRef(loaded.value);
+  if (loaded.value !== undefined || from === undefined) shown.current = loaded.value;
+  return { ...loaded, value: shown.current, goTo };
+}
+
 export function RowPanel({
   view,
   place,
@@ -44,11 +61,7 @@ export function RowPanel({
   const id = view.row as string;
   const isNew = id === NEW_ROW;
   const [retries, retry] = useCounter();
-  const { value: row, problem } = useCall(
-    'row',
-    isNew ? null : { place, id },
-    `${version} ${retries}`,
-  );
+  const { value: row, problem, goTo } = useRow(place, id, `${version} ${retries}`);
   const [intent, setIntent] = useState<Intent | undefined>(isNew ? { kind: 'add' } : undefined);
   const panel = usePanelFocus(intent !== undefined);
   const close = (): void => navigate({ ...view, row: undefined });
@@ -64,29 +77,32 @@ export function RowPanel({
   // The user may turn the pages of the table during a save.
   const latestView = useRef(view);
   latestView.current = view;
-  const onSaved = (edit: LastEdit): void => {
+  const onSaved = (saved: LastEdit): void => {
     unsaved.isSet = false;
     setIntent(undefined);
     onChanged();
     navigate(
-      { ...latestView.current, row: edit.kind === 'deleted' ? undefined : edit.id },
+      { ...latestView.current, row: saved.kind === 'deleted' ? undefined : saved.id },
       { replace: true },
     );
   };
+  const edit = lastEditIn(status, place);
   const title = isNew ? 'New row' : (intent?.row?.key ?? row?.key ?? 'Row');
   const body = (): JSX.Element => {
-    if (intent) return <RowForm {...{ place, info, intent, onSaved }} onCancel={cancel} />;
-    if (problem) return <Failed problem={problem} onRetry={retry} />;
-    if (row === undefined) return <Blank title="Loading the row" />;
-    if (row === null)
+    if (intent)
       return (
-        <Blank
-          icon="search"
-          title="This row does not exist"
-          text="It has been deleted, or it has expired. Select another row."
+        <RowForm
+          {...{ place, info, intent, onSaved }}
+          chosen={view.query.place}
+          onCancel={cancel}
         />
       );
-    return <RowContent {...{ row, status }} onEdit={begin('edit')} onDelete={begin('delete')} />;
+    if (problem) return <Failed problem={problem} onRetry={retry} />;
+    if (row === undefined) return <Blank title="Loading the row" />;
+    if (row === null) return <Blank icon="search" title="This row does not exist" text={GONE} />;
+    return (
+      <RowContent {...{ row, status, goTo }} onEdit={begin('edit')} onDelete={begin('delete')} />
+    );
   };
   return (
     <aside ref={panel} class="panel" aria-label="Row" tabIndex={-1}>
@@ -94,6 +110,7 @@ export function RowPanel({
         <h2 class={isNew ? '' : 'key'}>{title}</h2>
         <Button label="Close the row" icon="close" look="icon" onClick={close} />
       </header>
+      {!intent && edit?.id === id && <LastEditBar key={edit.number} {...{ edit, onChanged }} />}
       {body()}
     </aside>
   );
@@ -104,9 +121,10 @@ function RowContent(props: {
   readonly status: Status | undefined;
   readonly onEdit: (() => void) | undefined;
   readonly onDelete: (() => void) | undefined;
+  readonly goTo: (from: number) => void;
 }): JSX.Element {
   const { row, status, onEdit, onDelete } = props;
-  const { bytes, expiresAt, type, notice } = row;
+  const { bytes, expiresAt, type, notice, part } = row;
   const refusal = row.refusal ?? status?.refusal;
   return (
     <>
@@ -117,16 +135,21 @@ function RowContent(props: {
             <dd>{type}</dd>
           </div>
         )}
-        <div>
-          <dt>Size</dt>
-          <dd title={`${bytes} bytes`}>{bytesText(bytes)}</dd>
-        </div>
+        {part === undefined && (
+          <div>
+            <dt>Size</dt>
+            <dd title={`${bytes} bytes`}>{bytesText(bytes)}</dd>
+          </div>
+        )}
         <div>
           <dt>Expires</dt>
-          <dd>{expiresAt === 0 ? 'never' : `${expiryText(expiresAt)}, ${localTime(expiresAt)}`}</dd>
+          <dd>{expiresAt === 0 ? 'never' : `${expiryText(expiresAt)}, ${zonedTime(expiresAt)}`}</dd>
         </div>
       </dl>
-      <div class="panel-body" tabIndex={0} role="group" aria-label="Value">
+      {part && (
+        <PartPager part={part} noun={type === 'string' ? 'bytes' : 'elements'} onGo={props.goTo} />
+      )}
+      <div key={part?.from} class="panel-body" tabIndex={0} role="group" aria-label="Value">
         {notice !== undefined && <Notice tone="warning" title={notice} />}
         <ValueView row={row} />
       </div>

@@ -34,10 +34,25 @@ export function localTime(time: number | string): string {
   return date.toLocaleString(undefined, { dateStyle: 'medium', timeStyle: 'long' });
 }
 
+/** Formats a time in the zone of the browser, in a form that searches and the field of the expiry accept: 2026-01-31 13:00:00+01:00. */
+export function zonedTime(time: number | string): string {
+  const date = new Date(time);
+  // The offsets of historical times have seconds, which this form lacks.
+  const minutes = -Math.round(date.getTimezoneOffset());
+  const shifted = new Date(date.getTime() + minutes * 60_000);
+  if (Number.isNaN(shifted.getTime())) return 'beyond the range of dates';
+  const offset = new Date(Math.abs(minutes) * 60_000).toISOString().slice(11, 16);
+  const zone = minutes === 0 ? 'Z' : `${minutes < 0 ? '-' : '+'}${offset}`;
+  return shifted
+    .toISOString()
+    .replace('T', ' ')
+    .replace(/(?:\.000)?Z$/, zone);
+}
+
 export function ValueView({
   row,
 }: {
-  readonly row: Pick<RowDetail, 'form' | 'text'>;
+  readonly row: Pick<RowDetail, 'form' | 'text' | 'part'>;
 }): JSX.Element {
   const { form, text } = row;
   const isJson = form === 'json' || form === 'tagged';
@@ -60,7 +75,9 @@ export function ValueView({
         <Leaf value={value} />
       </div>
     );
-  return <Members parent={value} isTagged={form === 'tagged'} depth={0} />;
+  return (
+    <Members parent={value} isTagged={form === 'tagged'} depth={0} first={row.part?.from ?? 0} />
+  );
 }
 
 /** Returns how many of `total` items to show, and the button that shows more. */
@@ -117,7 +134,12 @@ interface TreeProps {
   readonly depth: number;
 }
 
-function Members({ parent, ...props }: TreeProps & { readonly parent: TypedNode }): JSX.Element {
+/** `first` is the position of the first element. */
+function Members({
+  parent,
+  first = 0,
+  ...props
+}: TreeProps & { readonly parent: TypedNode; readonly first?: number }): JSX.Element {
   const { children = [], kind } = parent;
   const [shown, more] = useMore(
     children.length,
@@ -127,7 +149,7 @@ function Members({ parent, ...props }: TreeProps & { readonly parent: TypedNode 
   return (
     <ul class="tree">
       {children.slice(0, shown).map((node, at) => (
-        <Member {...props} node={node} name={node.name ?? String(at)} />
+        <Member {...props} node={node} name={node.name ?? String(first + at)} />
       ))}
       {more && <li>{more}</li>}
     </ul>
@@ -180,7 +202,7 @@ function Leaf({ value }: { readonly value: TypedNode }): JSX.Element {
     return (
       <div class="value date">
         {text}
-        <small>{localTime(text)}</small>
+        <small>{zonedTime(text)}</small>
       </div>
     );
   if (kind === 'object' || kind === 'array')

@@ -15,7 +15,10 @@ interface EmptyProps {
 export function EmptyPage(props: EmptyProps): JSX.Element {
   const { view, page, navigate, onAdd } = props;
   const { query, anchor } = view;
-  const isNarrowed = isSearch(query) || query.values.length > 0 || Boolean(query.prefix);
+  const isNarrowed =
+    isSearch(query) ||
+    query.values.length > 0 ||
+    Boolean(query.prefix || query.from || query.below);
   const all = <Button label="Show all rows" onClick={() => navigate(viewOf(query.place))} />;
   const first = (
     <Button label="Go to the first page" onClick={() => navigate({ ...view, anchor: FIRST })} />
@@ -80,14 +83,26 @@ export function EmptyPage(props: EmptyProps): JSX.Element {
 }
 
 function adviceFor({ query }: View): JSX.Element {
-  if (query.values.length === 0 && query.where.length === 0)
-    return <>Check the spelling. A search ignores case, and a prefix does not.</>;
-  const date = query.values.length > 0 ? '{"$date":"2026-01-31T12:00:00Z"}' : '2026-01-31';
-  return (
-    <>
-      {query.values.length > 0 && 'An index finds only whole values. '}A value must have the type of
-      its field: <code>5</code> is a number, <code>"5"</code> is text, and <code>{date}</code> is a
-      date.
-    </>
-  );
+  if (query.where.length > 0) {
+    return (
+      <>
+        A value must have the type of its field: <code>5</code> is a number, <code>"5"</code> is
+        text, and <code>2026-01-31</code> is a date.
+      </>
+    );
+  }
+  if (query.from || query.below)
+    return (
+      <>
+        A range includes its start, and excludes its end. A time needs a zone, as in{' '}
+        <code>2026-01-31 12:00:00Z</code>.
+      </>
+    );
+  if (query.values.length > 0)
+    return (
+      <>
+        An index finds only whole values. To find the start of a text, or a whole day, give a range.
+      </>
+    );
+  return <>Check the spelling. A search ignores case, and a prefix does not.</>;
 }

@@ -6,7 +6,7 @@ import type { Cell, ListedRow } from '../../shared/messages.js';
 import { Icon } from '../controls.js';
 import { useShortcuts } from '../hooks.js';
 import { expiryText } from '../panel/value-view.js';
-import { type Navigate, type View, withQuery } from '../view.js';
+import { type Navigate, NO_BOUNDS, type View, withQuery } from '../view.js';
 import type { Mark } from './changes.js';
 import type { PageState } from './page-loader.js';
 
@@ -111,7 +111,7 @@ function Headings({
     const isActive = order === index;
     const change = isActive
       ? { isDescending: !isDescending }
-      : { index: order, values: [], prefix: undefined, isDescending: false };
+      : { index: order, ...NO_BOUNDS, isDescending: false };
     return (
       <th
         scope="col"

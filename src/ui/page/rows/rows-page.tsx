@@ -6,6 +6,7 @@ import type { RowCount, Status } from '../../shared/messages.js';
 import { UNREACHABLE } from '../api.js';
 import { Button, Notice, ProblemNotice } from '../controls.js';
 import { useCall, useCounter, useInterval } from '../hooks.js';
+import { LastEditBar, lastEditIn } from '../panel/last-edit.js';
 import { RowPanel } from '../panel/row-panel.js';
 import { type Navigate, NEW_ROW, panelId, placeName, type View } from '../view.js';
 import { DownloadNotice, useDownload } from './download.js';
@@ -53,6 +54,17 @@ function usePage(
   return [state, loader.current];
 }
 
+/** Changes when the open row may have changed. The revision of a large Redis value covers only its first page. */
+function rowVersion(
+  { row: id = '' }: View,
+  { rows, marks, refreshes }: PageState,
+): string | number {
+  const listed = rows.find((row) => row.id === id);
+  return listed && listed.type === undefined && marks.get(id)?.kind !== 'gone'
+    ? listed.revision
+    : refreshes;
+}
+
 export function RowsPage(props: RowsPageProps): JSX.Element {
   const { view, status, changes, navigate, onChanged } = props;
   const [reloads, loadAgain] = useCounter();
@@ -76,9 +88,7 @@ export function RowsPage(props: RowsPageProps): JSX.Element {
   const download = useDownload({ ...view.query, place });
   const mayAdd = status !== undefined && status.refusal === undefined && place.redis === undefined;
   const onAdd = mayAdd && info ? (): void => navigate({ ...view, row: NEW_ROW }) : undefined;
-  const listed = rows.find(({ id }) => id === view.row);
-  const isGone = page.marks.get(view.row ?? '')?.kind === 'gone';
-  const rowVersion = `${reloads} ${changes} ${listed && !isGone ? listed.revision : page.refreshes}`;
+  const edit = lastEditIn(status, place);
   return (
     <div class={`rows-page ${view.row === undefined ? '' : 'has-panel'}`}>
       <section class="listing" aria-label="Rows">
@@ -103,6 +113,9 @@ export function RowsPage(props: RowsPageProps): JSX.Element {
         ) : (
           <EmptyPage {...{ view, page, navigate, onAdd }} onRetry={reload} />
         )}
+        {edit?.kind === 'deleted' && view.row === undefined && (
+          <LastEditBar key={edit.number} {...{ edit, onChanged }} />
+        )}
         <Footer
           {...{ view, page, count, navigate }}
           onStop={() => loader?.stop()}
@@ -113,7 +126,7 @@ export function RowsPage(props: RowsPageProps): JSX.Element {
         <RowPanel
           key={panelId(view)}
           {...{ view, place, info, status, navigate, onChanged }}
-          version={rowVersion}
+          version={`${reloads} ${changes} ${rowVersion(view, page)}`}
         />
       )}
     </div>

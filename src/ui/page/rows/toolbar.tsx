@@ -4,7 +4,7 @@ import { useRef, useState } from 'preact/hooks';
 import type { EncodingName, IndexSummary, PlaceInfo } from '../../shared/messages.js';
 import { Button, fieldOf, Icon } from '../controls.js';
 import { useShortcuts } from '../hooks.js';
-import { ENCODINGS, FIRST, type Navigate, type View, withQuery } from '../view.js';
+import { ENCODINGS, FIRST, type Navigate, NO_BOUNDS, type View, withQuery } from '../view.js';
 import { Conditions } from './conditions.js';
 
 interface ControlProps {
@@ -33,7 +33,12 @@ export function Toolbar(
         {query.index === undefined ? (
           <KeyField {...props} />
         ) : (
-          index && <IndexValues {...props} index={index} />
+          index && (
+            <>
+              <IndexValues {...props} index={index} />
+              <IndexRange {...props} index={index} />
+            </>
+          )
         )}
         <form class="group search" role="search" onSubmit={find}>
           <Icon name="search" />
@@ -89,7 +94,7 @@ function Order({ view, info, navigate }: ControlProps): JSX.Element {
   const names = (info?.indexes ?? []).map(({ name }) => name);
   const orders = [undefined, ...new Set(index === undefined ? names : [...names, index])];
   const choose = (at: number): void =>
-    navigate(withQuery(view, { index: orders[at], values: [], prefix: undefined }));
+    navigate(withQuery(view, { index: orders[at], ...NO_BOUNDS }));
   return (
     <div class="group">
       {orders.length > 1 && (
@@ -154,7 +159,9 @@ function IndexValues({
   const { values } = view.query;
   const apply = (given: readonly string[]): void => {
     const end = given.indexOf('');
-    navigate(withQuery(view, { values: end < 0 ? given : given.slice(0, end) }));
+    const next = end < 0 ? given : given.slice(0, end);
+    // The range belongs to the first field without a value.
+    navigate(withQuery(view, { ...(next.length !== values.length && NO_BOUNDS), values: next }));
   };
   const submit = (event: Event): void => {
     event.preventDefault();
@@ -169,6 +176,37 @@ function IndexValues({
           onClear={() => apply(values.slice(0, at))}
         />
       ))}
+      <button type="submit" hidden />
+    </form>
+  );
+}
+
+/** A range applies to the first field that has no value. */
+function IndexRange({
+  view,
+  navigate,
+  index,
+}: ControlProps & { readonly index: IndexSummary }): JSX.Element | null {
+  const { values, from = '', below = '' } = view.query;
+  const field = index.fields[values.length];
+  if (field === undefined) return null;
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    const [lower, upper] = fieldOf(event, 'text');
+    navigate(withQuery(view, { from: lower, below: upper }));
+  };
+  return (
+    <form key={field} class="group index-range" onSubmit={submit}>
+      <TextField
+        label={`${field} from`}
+        value={from}
+        onClear={() => navigate(withQuery(view, { from: undefined }))}
+      />
+      <TextField
+        label={`${field} below`}
+        value={below}
+        onClear={() => navigate(withQuery(view, { below: undefined }))}
+      />
       <button type="submit" hidden />
     </form>
   );
