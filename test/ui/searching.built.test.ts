@@ -53,9 +53,12 @@ it('finds each cell by its shown text, in an index and in a search', async () =>
     '56789',
     '[draft] one',
     '2031-05-06',
+    true,
+    null,
+    -Infinity,
   ];
   await rows.index('byField', { fields: ['field'] });
-  for (const [at, field] of values.entries()) await rows.put('abcdefgh'[at]!, { field });
+  for (const [at, field] of values.entries()) await rows.put('abcdefghijk'[at]!, { field });
   for (const { key, fields } of (await ui.page(queryOf(['rows']))).rows) {
     const { text } = fields![0]![1];
     expect(await keysOf({ index: 'byField', values: [text] }), text).toEqual([key]);

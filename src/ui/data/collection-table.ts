@@ -72,7 +72,8 @@ export class CollectionTable implements Table {
         limit,
         adaptsPages: true,
       };
-      return yield* (await queryIndex(rows, read)).pages;
+      yield* (await queryIndex(rows, read)).pages;
+      return;
     }
     const from = rangeFrom(position && this.storedKey(position), start);
     const ranges = this.#rangesOf(query.prefix).map((range) => intersectRanges(range, from));

@@ -3,7 +3,11 @@ import { asBuffer } from '../../base/bytes/bytes.js';
 import { unescapeText } from '../../base/text/escaped-text.js';
 import { timeText } from '../../base/text/time-text.js';
 import { type RowFilter, rowFilter } from '../../transfer/filter/row-filter.js';
+import { isContainer } from '../../transfer/filter/text-search.js';
 import { parseShownTime } from './readings.js';
+import { plainValue } from './value-text.js';
+
+type Test = (value: unknown) => boolean;
 
 /** Returns a filter for the rows that contain the text, or a value that the page shows as that text. @throws as `rowFilter` */
 export function shownTextFilter(text: string): RowFilter {
@@ -11,12 +15,38 @@ export function shownTextFilter(text: string): RowFilter {
     (form) => rowFilter([], form) ?? [],
   );
   const escaped = text.includes('\\') ? unescapeText(text) : undefined;
+  const isLeaf = leafTestOf(text);
+  return (key, value) => {
+    if (filters.some((filter) => filter(key, value)) || hasBytes(key, escaped)) return true;
+    if (isLeaf === undefined || !someLeaf(value, isLeaf)) return false;
+    // A value that is shown as text has no hexadecimal digits to copy.
+    return !(value instanceof Uint8Array) || plainValue(value).form === 'bytes';
+  };
+}
+
+/** Returns a test for the values that the search of the commands leaves out: constants, and bytes in hexadecimal. */
+function leafTestOf(text: string): Test | undefined {
+  if (/^(?:true|false|null|undefined)$/.test(text)) return (leaf) => String(leaf) === text;
   const hex = /^((?:[0-9a-f]{2} )+[0-9a-f]{2})(?: …)?$/.exec(text)?.[1];
-  const dumped = hex === undefined ? undefined : Buffer.from(hex.replaceAll(' ', ''), 'hex');
-  return (key, value) =>
-    filters.some((filter) => filter(key, value)) ||
-    hasBytes(key, escaped) ||
-    hasBytes(value, dumped);
+  if (hex === undefined) return undefined;
+  const bytes = Buffer.from(hex.replaceAll(' ', ''), 'hex');
+  return (leaf) => leaf instanceof Uint8Array && hasBytes(leaf, bytes);
+}
+
+/** Visits each container once, so a cycle ends. */
+function someLeaf(value: unknown, test: Test): boolean {
+  const containers = new Set<object>([[value]]);
+  for (const container of containers) {
+    const members: Iterable<unknown> =
+      container instanceof Map || container instanceof Set
+        ? container.values()
+        : Object.values(container);
+    for (const member of members) {
+      if (isContainer(member)) containers.add(member);
+      else if (test(member)) return true;
+    }
+  }
+  return false;
 }
 
 function hasBytes(whole: unknown, part: Uint8Array | undefined): boolean {

@@ -292,7 +292,7 @@ export interface Calls {
   count(request: { query: Query }): RowCount | null;
   /** Reads rows again. The result has null for a row that is gone. */
   reread(request: { query: Query; ids: readonly string[] }): (ListedRow | null)[];
-  /** `from` selects a page of a Redis value. Without it, the result has the whole value if that is small enough, and else the first page. */
+  /** `from` selects a page of a Redis value. Without it, only a value that is too large is cut to its first page. */
   row(request: { place: Place; id: string; from?: number | undefined }): RowDetail | null;
   /** Returns the row as it would be stored. */
   preview(request: Edit): Preview;

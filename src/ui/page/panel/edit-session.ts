@@ -170,6 +170,19 @@ function rebased({
   };
 }
 
+/** Tracks whether the form is still mounted, because a save can end after the user has left it. */
+function useIsOpen(): { readonly current: boolean } {
+  const isOpen = useRef(true);
+  useLayoutEffect(
+    () => () => {
+      isOpen.current = false;
+      unsaved.isSaving = false;
+    },
+    [],
+  );
+  return isOpen;
+}
+
 /** `shownPlace` has the encodings that the table uses, and `chosen` only those that the user has chosen. */
 export function useEditSession(
   shownPlace: Place,
@@ -186,14 +199,7 @@ export function useEditSession(
     unsaved.isSet = text !== first.text || key !== first.key || expiry !== undefined;
     return () => void (unsaved.isSet = false);
   }, [text, key, expiry]);
-  const isOpen = useRef(true);
-  useLayoutEffect(
-    () => () => {
-      isOpen.current = false;
-      unsaved.isSaving = false;
-    },
-    [],
-  );
+  const isOpen = useIsOpen();
   const edit = editOf(place, intent, state);
   const doubts = openDoubts(state.preview, place, chosen);
   const step = (work: () => Promise<Partial<EditState>>): void => {

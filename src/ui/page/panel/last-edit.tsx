@@ -60,9 +60,7 @@ export function LastEditBar({ edit, onChanged }: BarProps): JSX.Element {
         {!isReview && <Button label="Revert…" isDisabled={isBusy} onClick={() => review(true)} />}
         <Button
           label="Dismiss"
-          icon="close"
-          look="icon"
-          title="Dismiss. The change can then no longer be reverted"
+          title="The change can then no longer be reverted"
           isDisabled={isBusy}
           onClick={() => send('dismiss')}
         />

@@ -1,7 +1,7 @@
 /** The form that adds, edits or deletes a row. It always shows the difference before it writes. */
 import type { JSX } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import type { LastEdit, Place, PlaceInfo } from '../../shared/messages.js';
+import type { LastEdit, Place, PlaceInfo, RowDetail } from '../../shared/messages.js';
 import { Button, Notice, ProblemNotice } from '../controls.js';
 import { CodeEditor } from './code-editor.js';
 import {
@@ -36,6 +36,9 @@ interface FormProps {
   readonly onCancel: () => void;
 }
 
+const isSameRow = (a: RowDetail, b: RowDetail): boolean =>
+  a.text === b.text && a.form === b.form && a.expiresAt === b.expiresAt;
+
 export function RowForm({
   place,
   chosen,
@@ -48,12 +51,7 @@ export function RowForm({
   const { base, preview, current, problem, isBusy, set } = session;
   const isDelete = intent.kind === 'delete';
   const isReview = isDelete || preview !== undefined;
-  const isUnchanged =
-    !isDelete &&
-    base !== undefined &&
-    preview?.text === base.text &&
-    preview.form === base.form &&
-    preview.expiresAt === base.expiresAt;
+  const isUnchanged = base !== undefined && preview !== undefined && isSameRow(base, preview);
   const isBlocked =
     isBusy ||
     current !== undefined ||

@@ -197,11 +197,13 @@ function IndexRange({
   };
   return (
     <form key={field} class="group index-range" onSubmit={submit}>
+      <span aria-hidden="true">≥</span>
       <TextField
         label={`${field} from`}
         value={from}
         onClear={() => navigate(withQuery(view, { from: undefined }))}
       />
+      <span aria-hidden="true">&lt;</span>
       <TextField
         label={`${field} below`}
         value={below}
