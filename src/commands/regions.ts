@@ -172,10 +172,10 @@ export default class Regions extends CopyingCommand<typeof Regions> {
     if (!isTTY) return this.table(REGION_COLUMNS, rows);
     await this.table(
       REGION_COLUMNS.slice(0, -1),
-      rows.map((row) => meta.slice(0, -1)),
+      rows.map((row) => row.slice(0, -1)),
     );
     const problems = rows.flatMap((row) =>
-      meta.at(-1) === '-' ? [] : [[row[0] ?? '', meta.at(-1) ?? '']],
+      row.at(-1) === '-' ? [] : [[row[0] ?? '', row.at(-1) ?? '']],
     );
     // The table of a single region's replicas has its problems.
     if (problems.length === 0 || rows.length === 1) return;
@@ -200,14 +200,14 @@ export default class Regions extends CopyingCommand<typeof Regions> {
       region.replicas
         .filter((row) => !spares.includes(row))
         .map((row) => [
-          meta.region,
-          meta.node,
-          meta.role,
-          meta.term,
-          meta.applied,
-          meta.last_index,
-          meta.behind,
-          meta.problem === '' ? '-' : meta.problem,
+          row.region,
+          row.node,
+          row.role,
+          row.term,
+          row.applied,
+          row.last_index,
+          row.behind,
+          row.problem === '' ? '-' : row.problem,
         ]),
     );
     if (spares.length > 0) await this.text('');

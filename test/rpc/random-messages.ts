@@ -605,7 +605,8 @@ export class RandomMessages {
       const payload = { regionId, term: this.#int(), index: this.#int() };
       return {
         kind: 'hibernate',
-        payload: payload.term % 2 === 0 ? payload : { ...payload, floor: 1 + this.#random.below(1e9) },
+        payload:
+          payload.term % 2 === 0 ? payload : { ...payload, floor: 1 + this.#random.below(1e9) },
       };
     }
     if (this.#random.chance(1, 12)) {

@@ -102,8 +102,8 @@ describe('the transfer of a snapshot', () => {
             receiver.receiveChunk(1, chunk);
           receiver.receiveChunk(3, foreign);
         }
-        receiver.receiveChunk(1, note);
-        earlier.push(note);
+        receiver.receiveChunk(1, payload);
+        earlier.push(payload);
       }
     }
     return steps;
