@@ -13,6 +13,7 @@ const LAYERS = [
   'engine', // the LSM engine
   'paging', // the cursors of `page`, for the embedded database and the client
   'locks', // locks and leader election, for the embedded database and the client
+  'lists', // `find`, `live` and filtered counts, for the embedded database and the client
   'indexes', // defined collections and their indexes, for the embedded database and the client
   'views', // the calls with encodings, for the embedded database and the client
   'env', // Env on the real machine
@@ -95,9 +96,17 @@ const isolationRules = [
     'Locks reach a database or a cluster only through LockHost.',
   ),
   only(
-    'indexes/(?!embedded/)',
+    'lists/',
     [
       ...['base/', 'encoding/', 'requests/', 'paging/'],
+      ...['locks/local-events\\.ts$', 'engine/key-range\\.ts$'],
+    ],
+    'Lists reach a database or a cluster only through RowSource and LiveHost.',
+  ),
+  only(
+    'indexes/(?!embedded/)',
+    [
+      ...['base/', 'encoding/', 'requests/', 'paging/', 'lists/'],
       'engine/(requests|key-range|shown-key|txn/attempts|txn/modify[a-z-]*)\\.ts$',
     ],
     'Indexes reach a database or a cluster only through IndexHost. Only indexes/embedded knows the write queue.',
@@ -110,6 +119,7 @@ const isolationRules = [
       'requests/',
       'paging/',
       'locks/',
+      'lists/',
       'indexes/(?!embedded/)',
       'engine/(requests|key-range|txn/attempts|txn/modify[a-z-]*)\\.ts$',
     ],
@@ -149,7 +159,7 @@ const isolationRules = [
     [
       ...['base/', 'auth/', 'env/', 'encoding/', 'locks/', 'rpc/', 'raft/core/', 'config/'],
       'engine/(requests|options|key|key-range|shown-key|txn/(attempts|guard-rows|modify[a-z-]*|wait-lines))\\.ts$',
-      ...['requests/', 'paging/', 'indexes/', 'views/'],
+      ...['requests/', 'paging/', 'lists/', 'indexes/', 'views/'],
       'api/(database|defined|overloads|view-types)\\.ts$',
     ],
     'The client shares only the checks of input and the common interface with the embedded database.',

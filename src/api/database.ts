@@ -23,6 +23,7 @@ import type { AtomicInput, DeleteOptions, PutOptions, WriteOptions } from '../re
 import type { SchemaInput, SchemaOutput, StandardSchema } from '../indexes/standard-schema.js';
 import type { ModifyOptions } from '../engine/txn/modify.js';
 import type { DefineOptions } from '../indexes/types.js';
+import type { LiveList, LiveOptions } from '../lists/types.js';
 import type { LockCalls } from '../locks/types.js';
 import type { Page, Paged } from '../paging/types.js';
 import type { DatabaseRow, DatabaseScan, DatabaseSnapshot } from './database-reads.js';
@@ -43,6 +44,7 @@ import type {
   Awaitable,
   BufferedModify,
   BufferedWrites,
+  Finds,
   KeyReads,
   RowMethods,
 } from './overloads.js';
@@ -57,6 +59,7 @@ interface AtSnapshot extends InFamily {
   /** Reads from this snapshot. Default: the current state. */
   readonly snapshot?: DatabaseSnapshot;
 }
+type KeysOnly = Pick<ScanOptions, 'keysOnly'>;
 type ScanRange<K> = Range<K> & Pick<ScanOptions, 'reverse' | 'limit' | 'keysOnly'>;
 type WatchRange<K> = Range<K> & InFamily & Pick<WatchOptions, 'after' | 'signal'>;
 type RowPutOptions<V> = WithValue<Omit<PutOptions, 'version'>, V>;
@@ -154,13 +157,15 @@ type Body<K, V, T> = (transaction: DatabaseTransaction<K, V>) => T | Promise<T>;
 /**
  * A group of reads and writes that commits atomically. See docs/guides/transactions.md.
  *
- * Every transaction of NoKV has `modify`. This type declares it as optional, because a program that implements `DatabaseRows` may lack it.
+ * Every transaction of NoKV has `modify` and `find`. This type declares them as optional, because a program that implements `DatabaseRows`
+ * may lack them.
  */
 export interface DatabaseTransaction<K = Uint8Array, V = Uint8Array>
   extends
     Reads<K, V, InFamily>,
     Pages<K, V, InFamily>,
     BufferedWrites<K, V, BufferedOptions<K>>,
+    Partial<Finds<K, V, InFamily & KeysOnly>>,
     Partial<BufferedModify<K, V, 'either'>> {
   readonly isOpen: boolean;
   /** Returns a view of this transaction on a plain collection, a defined collection or an index. */
@@ -184,8 +189,8 @@ export interface DatabaseTransaction<K = Uint8Array, V = Uint8Array>
 }
 
 /**
- * The methods that a database and its collections share, apart from `page`, `modify` and `define`. The adapters take this type, so a
- * program may implement it.
+ * The methods that a database and its collections share, apart from `page`, `find`, `live`, `modify` and `define`. The adapters take this
+ * type, so a program may implement it.
  */
 export interface DatabaseRows<K = Uint8Array, V = Uint8Array>
   extends
@@ -259,6 +264,32 @@ export interface DatabaseRows<K = Uint8Array, V = Uint8Array> {
 /** The calls that all databases, clients and plain collections declare alike, and that `DatabaseRows` lacks. */
 export interface HandleCalls<K, V, T extends ReadTiming> extends DefineCalls<T> {
   /**
+   * Yields the first page of the rows that match a filter, and then each new state of that page: after a write, a `clear`, an expiry or a
+   * failover. Every state is one snapshot, and a slow consumer gets only the newest. The loop ends when the database or client closes.
+   * See docs/guides/lists.md.
+   * @example
+   * ```ts
+   * await db.put('ticket:1', { status: 'open' });
+   * const filter = (ticket) => ticket.status === 'open';
+   * for await (const { rows } of db.live({ prefix: 'ticket:', filter, limit: 20 })) {
+   *   console.log(rows.length); // 1, 0
+   *   if (rows.length === 0) break;
+   *   await db.put('ticket:1', { status: 'closed' });
+   * }
+   * ```
+   * @throws NOKV_READ_ONLY if the database is read-only.
+   * @throws NOKV_DENIED, from the loop, if the user may not read the range, or loses that grant.
+   * @throws the errors of `find`, from the loop. The list itself retries after a timeout or a lost snapshot.
+   */
+  live<KE extends Asked = undefined, VE extends Asked = undefined>(
+    options: InFamily &
+      Range<As<K, KE>> &
+      LiveOptions<As<K, KE>, As<V, VE>> &
+      SomeEncodings<KE, VE>,
+  ): LiveList<As<K, KE>, As<V, VE>>;
+  live(options?: InFamily & Range<K> & LiveOptions<K, V>): LiveList<K, V>;
+
+  /**
    * Replaces the value of a row with the result of `fn` in a transaction, and resolves to the new value. If the row is absent, it resolves
    * to undefined without calling `fn`. The row keeps its expiry time unless the options set another.
    *
@@ -289,7 +320,11 @@ export interface HandleCalls<K, V, T extends ReadTiming> extends DefineCalls<T> 
 
 /** A named key space of an embedded database or a cluster. */
 export interface DatabaseCollection<K = Uint8Array, V = Uint8Array>
-  extends DatabaseRows<K, V>, Pages<K, V, AtSnapshot>, HandleCalls<K, V, ReadTiming> {
+  extends
+    DatabaseRows<K, V>,
+    Pages<K, V, AtSnapshot>,
+    Finds<K, V, AtSnapshot & KeysOnly>,
+    HandleCalls<K, V, ReadTiming> {
   /** The name that was passed to `collection`. */
   readonly name: string;
 }
@@ -299,7 +334,11 @@ export interface DatabaseCollection<K = Uint8Array, V = Uint8Array>
  * interface and awaits every read runs on both. docs/reference/open-and-connect.md lists the options that it leaves out.
  */
 export interface Database<K = Uint8Array, V = Uint8Array>
-  extends DatabaseRows<K, V>, Pages<K, V, AtSnapshot>, HandleCalls<K, V, ReadTiming> {
+  extends
+    DatabaseRows<K, V>,
+    Pages<K, V, AtSnapshot>,
+    Finds<K, V, AtSnapshot & KeysOnly>,
+    HandleCalls<K, V, ReadTiming> {
   readonly isClosed: boolean;
   /** Resolves when every earlier write that succeeds is on disk. */
   sync(): Promise<void>;

@@ -20,6 +20,7 @@ import type {
   SparseValues,
   StepOptions,
 } from '../indexes/types.js';
+import type { Filtered, FindOptions, FoundPage, LiveList, LiveOptions } from '../lists/types.js';
 import type { Page, PagePosition } from '../paging/types.js';
 import type { DatabaseRow, DatabaseScan, DatabaseSnapshot } from './database-reads.js';
 import type { HasView } from './view-types.js';
@@ -80,6 +81,10 @@ export interface IndexRange<F extends readonly unknown[]> {
   readonly lt?: Readonly<PrefixOf<F>>;
 }
 
+/** A range of an index and a filter. `find`, `count` and `live` of that index all accept it. */
+export interface IndexQuery<K, V, F extends readonly unknown[]>
+  extends IndexRange<F>, Filtered<K, V> {}
+
 /** The range and the options of `Index.page`. */
 export interface IndexPageOptions<F extends readonly unknown[]>
   extends IndexRange<F>, PagePosition {
@@ -133,6 +138,14 @@ export interface IndexReads<
    */
   page(options?: IndexPageOptions<F> & R): Timed<Page<K, V>, T>;
   /**
+   * Returns one page of the rows that match a filter, in the order of their indexed fields. It takes the options and the cursors of
+   * `page`, and examines the rows of one snapshot until the page is full. The page after a full one may be empty. With `each`, a row
+   * appears once for each element in the range. See docs/guides/lists.md.
+   * @throws NOKV_INVALID if the filter returns a promise.
+   * @throws the errors of `page`, the reason of `options.signal`, and whatever the filter throws
+   */
+  find(options?: IndexRange<F> & FindOptions<K, V> & R): Promise<FoundPage<K, V>>;
+  /**
    * Opens a scan over the rows of a range, in the order of their indexed fields. It reads one snapshot, and ignores later writes, even
    * those of its transaction. With `each`, a row appears once for each element in the range. Close the scan if you do not finish it.
    * The option `snapshot` must stay open until then.
@@ -141,10 +154,10 @@ export interface IndexReads<
   scan(options?: IndexScanOptions<F> & R): IndexScan<K, V, T>;
   /**
    * Counts the entries of a range exactly, in one snapshot and without reading rows. With `each`, a row counts once for each element in
-   * the range.
-   * @throws the errors of `get`, and the reason of `options.signal`
+   * the range. With a `filter`, it reads the rows too, and counts the entries whose rows match.
+   * @throws the errors of `get`, the reason of `options.signal`, and whatever the filter throws
    */
-  count(range?: IndexRange<F> & R, options?: Abortable): Promise<number>;
+  count(range?: IndexQuery<K, V, F> & R, options?: Abortable): Promise<number>;
 }
 
 /** An index of a defined collection. `DefinedCollection.index` returns it. `F` is the tuple of the types of its fields. */
@@ -152,7 +165,16 @@ export interface Index<K, V, F extends readonly unknown[], T extends ReadTiming 
   extends
     IndexReads<K, V, F, T, DefinedReadOptions>,
     Omit<IndexInfo, 'state' | 'backfilledRows'>,
-    HasView<[IndexReads<K, V, F, T>]> {}
+    HasView<[IndexReads<K, V, F, T>]> {
+  /**
+   * Yields the first page that `find` would return, and then each new state of that page. It watches all rows of the collection, and
+   * reads again only after a change that affects the page. See docs/guides/lists.md.
+   * @throws NOKV_READ_ONLY if the database is read-only.
+   * @throws NOKV_NOT_FOUND, from the loop, if the index is dropped.
+   * @throws the errors of `find`, from the loop. The list itself retries after a timeout or a lost snapshot.
+   */
+  live(options?: IndexRange<F> & LiveOptions<K, V>): LiveList<K, V>;
+}
 
 /** The reads of rows. They behave like those of a plain collection. `R` is the type of their options. */
 export interface DefinedReads<K, V, T extends ReadTiming, R> {
@@ -170,6 +192,8 @@ export interface DefinedReads<K, V, T extends ReadTiming, R> {
   has(key: Given<K>, options?: R): Timed<boolean, T>;
   /** Returns one page of a range of keys, and a cursor for the next page. */
   page(options?: R & DefinedRange<K> & PagePosition): Timed<Page<K, V>, T>;
+  /** Returns one page of the rows that match a filter, in key order. See docs/guides/lists.md. */
+  find(options?: R & DefinedRange<K> & FindOptions<K, V>): Promise<FoundPage<K, V>>;
 }
 
 /** The calls of a transaction that concern one defined collection. */
@@ -283,8 +307,10 @@ export interface DefinedMethods<K, V, T extends ReadTiming, R, I = V>
    * @throws the errors of `clear`. Call `drop` again to finish.
    */
   drop(): Promise<void>;
-  /** Counts the rows of a range exactly, in one snapshot. */
-  count(range?: Range<K> & R, options?: Abortable): Promise<number>;
+  /** Counts the rows of a range exactly, in one snapshot. With a `filter`, it reads every row, and counts those that match. */
+  count(range?: Range<K> & Filtered<K, V> & R, options?: Abortable): Promise<number>;
+  /** Yields the first page that `find` would return, and then each new state of that page. See docs/guides/lists.md. */
+  live(options?: Range<K> & LiveOptions<K, V>): LiveList<K, V>;
   /** Estimates the number of rows in a range and their size from metadata. The index entries do not count. */
   estimate(range?: Range<K>): Timed<{ readonly rows: number; readonly bytes: number }, T>;
   /** Streams the changes to the rows of a range. Of concurrent writes to one key, it may report only the last. See docs/guides/watch.md. */

@@ -2,7 +2,8 @@
 import type { Scan } from '../engine/read/scan.js';
 import { encodeCursor } from '../paging/cursor.js';
 import type { Backend } from '../views/backend.js';
-import { DecodedScan } from './row-cursors.js';
+import { DecodedScan, decodeRowsOf } from './row-cursors.js';
+import { ScanSource } from './scan-source.js';
 
 export const EMBEDDED_BACKEND: Backend<Scan> = {
   isAsync: false,
@@ -15,5 +16,9 @@ export const EMBEDDED_BACKEND: Backend<Scan> = {
     } finally {
       scan.close();
     }
+  },
+  listRows(scan, format, plan) {
+    decodeRowsOf(scan, format, plan.scan.keysOnly === true);
+    return new ScanSource(scan, plan);
   },
 };

@@ -12,11 +12,13 @@ import type {
   As,
   Asked,
   CallEncodings,
+  Range,
   SomeEncodings,
   WithKeys,
   WithValue,
 } from '../encoding/types.js';
 import type { AtomicOptions, RowEntry, TxnAtomicOptions } from '../requests/types.js';
+import type { Filter, Filtered, FindOptions, FoundPage } from '../lists/types.js';
 import type { TxnModifyOptions } from '../engine/txn/modify.js';
 
 /** A result that the embedded database returns directly, and a cluster as a promise. Always `await` it. */
@@ -116,6 +118,29 @@ export interface KeyReads<K, V, T extends Timing, O extends ReadTable, E extends
     options: E['read'] & CallEncodings<KE, Asked>,
   ): Returned<boolean, T>;
   has(key: Given<K>, options?: O['read']): Returned<boolean, T>;
+}
+
+/** The method `find`. `R` is the type of the options that it shares with a scan, apart from the range. */
+export interface Finds<K, V, R> {
+  /**
+   * Returns one page of the rows that match a filter, and a cursor for the next page. It takes the options and the cursors of `page`.
+   * It examines the rows of one snapshot until the page is full, and yields to the event loop meanwhile. The page after a full one may
+   * be empty. See docs/guides/lists.md.
+   * @example
+   * ```ts
+   * await db.put('ticket:1', { status: 'closed' });
+   * await db.put('ticket:2', { status: 'open' });
+   * const filter = (ticket) => ticket.status === 'open';
+   * const { rows, examined } = await db.find({ prefix: 'ticket:', filter, limit: 20 });
+   * console.log(rows[0].key, examined); // ticket:2 2
+   * ```
+   * @throws NOKV_INVALID if the filter returns a promise, or if `keysOnly` is set beside a filter.
+   * @throws the errors of `page`, the reason of `options.signal`, and whatever the filter throws
+   */
+  find<KE extends Asked = undefined, VE extends Asked = undefined>(
+    options: R & Range<As<K, KE>> & FindOptions<As<K, KE>, As<V, VE>> & SomeEncodings<KE, VE>,
+  ): Promise<FoundPage<As<K, KE>, As<V, VE>>>;
+  find(options?: R & Range<K> & FindOptions<K, V>): Promise<FoundPage<K, V>>;
 }
 
 /** One atomic operation. `O` is the type of its options, and `R` that of its result. */
@@ -258,20 +283,27 @@ export interface RowMethods<
 
   /**
    * Counts the rows of a range exactly, in one snapshot. It reads every key of the range, and yields to the event loop meanwhile.
-   * `estimate` is cheaper.
+   * `estimate` is cheaper. With a `filter`, it also reads and decodes every value, and counts the rows that match.
    * @example
    * ```ts
    * await db.put('user:42', 'Ada');
    * await db.put('user:43', 'Alan');
    * console.log(await db.count({ prefix: 'user:' })); // 2
+   * console.log(await db.count({ prefix: 'user:', filter: (name) => name.length > 3 })); // 1
    * ```
-   * @throws the errors of `get`, or the reason of `options.signal`
+   * @throws the errors of `get`, the reason of `options.signal`, and whatever the filter throws
    */
+  // A filter has an overload of its own, because a second type parameter would break calls that name the type of their key encoding.
+  count<KE extends Asked = undefined, VE extends Asked = undefined>(
+    range: WithKeys<E['countRange'], As<K, KE>> &
+      CallEncodings<KE, VE> & { readonly filter: Filter<As<K, KE>, As<V, VE>> },
+    options?: O['countOptions'],
+  ): Promise<number>;
   count<KE extends Asked = undefined>(
     range: WithKeys<E['countRange'], As<K, KE>> & CallEncodings<KE, Asked>,
     options?: O['countOptions'],
   ): Promise<number>;
-  count(range?: O['countRange'], options?: O['countOptions']): Promise<number>;
+  count(range?: O['countRange'] & Filtered<K, V>, options?: O['countOptions']): Promise<number>;
 
   /**
    * Estimates the number of rows in a range and their size from metadata, without reading rows.

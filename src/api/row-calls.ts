@@ -29,7 +29,7 @@ import type { ClearOptions } from './clear.js';
 import type { CountOptions } from './count.js';
 import type { HandleCalls } from './database.js';
 import type { OperationThatFitsItsCollection, OperationIn, OwnOperation } from './operations.js';
-import type { BufferedModify, BufferedWrites, KeyReads, RowMethods } from './overloads.js';
+import type { BufferedModify, BufferedWrites, Finds, KeyReads, RowMethods } from './overloads.js';
 import type {
   CountRange,
   DbIterator,
@@ -62,15 +62,15 @@ interface BufferedOptions<K> {
   deleteRange: TxnDeleteOptions;
   range: KeyRange<K>;
 }
+/** The options that `find` shares with a scan, apart from the range. */
+type FindScan = Pick<ScanOptions, 'columnFamily' | 'keysOnly' | 'snapshot' | 'version'>;
 type WatchRange<K> = KeyRange<K> & Pick<WatchOptions, 'after' | 'signal'>;
 
 /** The read methods. `R` is the type of the read options, and `Past` names the options that a transaction does not accept. */
-interface Reads<K, V, R, Past extends string = never> extends KeyReads<
-  K,
-  V,
-  'sync',
-  { get: R & Omit<GetOptions, Past>; read: R }
-> {
+interface Reads<K, V, R, Past extends string = never>
+  extends
+    KeyReads<K, V, 'sync', { get: R & Omit<GetOptions, Past>; read: R }>,
+    Finds<K, V, Omit<FindScan, Past>> {
   /**
    * Returns the rows of a range in bytewise key order, from one snapshot. All given bounds apply, and a scan without bounds covers the
    * whole column family.

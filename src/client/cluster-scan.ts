@@ -64,6 +64,8 @@ export class ClusterScan implements AsyncIterable<Row> {
   /** True before the first page, and after a seek that has left the current page. */
   #isFirstPage = true;
   readonly #pageRowsMax: number;
+  /** See `setPageRows`. */
+  #askedRows: number | undefined = undefined;
   /** The wait for the next page, which concurrent reads share. */
   #turning: Promise<void> | undefined = undefined;
   #next: Promise<ScanResult> | undefined = undefined;
@@ -150,6 +152,11 @@ export class ClusterScan implements AsyncIterable<Row> {
     this.#turnPage().catch(() => undefined);
   }
 
+  /** Sets the size of the next pages, and turns off prefetching. It is for a caller that knows how many rows it needs. @internal */
+  setPageRows(count: number): void {
+    this.#askedRows = count;
+  }
+
   /** Makes the scan usable in `for await`. Leaving the loop ends the scan. */
   async *[Symbol.asyncIterator](): AsyncIterator<Row, void, void> {
     try {
@@ -205,7 +212,7 @@ export class ClusterScan implements AsyncIterable<Row> {
     this.#rest = restAfter(page, rest, this.#plan.isReverse);
     this.#next = undefined;
     // A caller that reads beyond the first page will probably continue, so prefetching starts with the second page.
-    if (this.#isFirstPage) this.#isFirstPage = false;
+    if (this.#isFirstPage || this.#askedRows !== undefined) this.#isFirstPage = false;
     else if (this.#rest !== undefined && this.#left > page.rows.length) this.#prefetch(this.#rest);
   }
 
@@ -220,7 +227,7 @@ export class ClusterScan implements AsyncIterable<Row> {
 
   #fetchPage(range: UserRange): Promise<ScanResult> {
     const wanted = this.#left - (this.#rows.length - this.#at);
-    const pageRows = this.#isFirstPage ? PAGE_ROWS_FIRST : PAGE_ROWS_MAX;
+    const pageRows = this.#askedRows ?? (this.#isFirstPage ? PAGE_ROWS_FIRST : PAGE_ROWS_MAX);
     // A single remaining row is not worth another round trip. `ClusterClient.page` reads one row more than its limit.
     const rows = wanted <= pageRows + 1 ? wanted : pageRows;
     return this.#fetch(range, Math.min(rows, this.#pageRowsMax));

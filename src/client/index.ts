@@ -98,6 +98,7 @@ export type {
   DefinedScan,
   Index,
   IndexPageOptions,
+  IndexQuery,
   IndexRange,
   IndexReads,
   IndexScan,
@@ -121,6 +122,16 @@ export type {
 export type { ClusterCollection, TypedBatchInput, TypedClient } from './typed/typed-client.js';
 export type { ClusterPage, TypedRow, TypedScan } from './typed/typed-scan.js';
 export { endOf, type PrefixEnd, type TupleEnd } from '../base/prefix-end.js';
+export type {
+  Filter,
+  Filtered,
+  FindOptions,
+  FoundPage,
+  LiveList,
+  LiveOptions,
+  LivePage,
+  Query,
+} from '../lists/types.js';
 export type { Page } from '../paging/types.js';
 export type { TypedTransaction } from './typed/typed-transaction.js';
 export type { ByteTransaction as ClusterTransaction } from './typed/encoded-transaction.js';

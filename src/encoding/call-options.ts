@@ -20,6 +20,11 @@ export function isEncoded(options: unknown): boolean {
   return 'keyEncoding' in options || 'valueEncoding' in options;
 }
 
+/** Returns true if the range of a count has the option `filter`, even an undefined one. */
+export function hasFilter(range: unknown): range is object {
+  return typeof range === 'object' && range !== null && 'filter' in range;
+}
+
 /** Returns true if a batch or one of its operations names an encoding or a collection. */
 export function isEncodedBatch(operations: readonly unknown[], options: unknown): boolean {
   return isEncoded(options) || (Array.isArray(operations) && operations.some(isPlaced));

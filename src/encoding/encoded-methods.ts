@@ -1,8 +1,9 @@
 /**
  * Adds per-call encodings to a byte-level database, client or transaction. A call whose options name an encoding goes to a view, which
- * encodes the arguments and repeats the call without encodings. Any other call goes straight to the base class.
+ * encodes the arguments and repeats the call without encodings. So does a count with a filter. Any other call goes straight to the base
+ * class.
  */
-import { isEncoded } from './call-options.js';
+import { hasFilter, isEncoded } from './call-options.js';
 
 /** The methods that accept encodings, each with the position of the argument that holds them. */
 const OPTIONS_POSITIONS = {
@@ -33,7 +34,8 @@ export function overrideEncodedMethods<T extends object>(
     const { [name]: value } = {
       [name](this: T, first: unknown, second: unknown, third: unknown): unknown {
         const options = position === 0 ? first : position === 1 ? second : third;
-        if (!isEncoded(options)) return base[name].call(this, first, second, third);
+        const needsView = isEncoded(options) || (name === 'count' && hasFilter(options));
+        if (!needsView) return base[name].call(this, first, second, third);
         return (viewOf(this) as Methods)[name](first, second, third);
       },
     };

@@ -1,6 +1,6 @@
 /**
  * Events within one process, for the locks of one database or client: a write to the rows of a lock, and the start of `close`. An embedded
- * database without `multiProcess` has no other writers, so its waiters need no watch.
+ * database without `multiProcess` has no other writers, so its waiters need no watch. Live lists also listen here for `close` and signals.
  */
 
 /** The topic of the start of `close`. Every other topic is the id of a lock, or the signal of a waiting call. */
@@ -12,6 +12,8 @@ export class LocalEvents {
   isClosing = false;
   /** The lines (lock-line.ts) that have calls or are removing their rows, by the ids of their locks. */
   readonly lines = new Map<string, object>();
+  /** The watches that the live lists share (lists/feeds.ts), by their ranges. */
+  readonly feeds = new Map<string, object>();
   readonly #listeners = new Map<Topic, Set<() => void>>();
   readonly #changes: LocalEvents;
 

@@ -20,7 +20,9 @@ import type { ScanOptions } from '../engine/requests.js';
 import { checkKeys, rejectedWith } from '../requests/checks.js';
 import type { Key } from '../requests/types.js';
 import type { Awaitable } from '../indexes/awaitable.js';
-import { planPage } from '../paging/page-plan.js';
+import { findRows } from '../lists/key-lists.js';
+import type { RowSource } from '../lists/row-source.js';
+import { type PagePlan, planPage } from '../paging/page-plan.js';
 import type { Backend, ByteReads, ByteRows, Found, LocalReads } from './backend.js';
 
 export class ReadingView<R extends ByteReads> {
@@ -146,6 +148,15 @@ export class RowView<R extends ByteRows> extends ReadingView<R> {
     } catch (error) {
       return this.failedRead(error);
     }
+  }
+
+  async find(options: CallOptions = {}): Promise<unknown> {
+    return findRows(this, this.formatOf(options), options);
+  }
+
+  /** Implements `ListedView`. @internal */
+  openRows(plan: PagePlan, format: RowFormat, maxRead: number): RowSource {
+    return this.backend.listRows(this.rows.scan(plan.scan), format, plan, maxRead);
   }
 
   add(key: unknown, operand: number, options?: CallOptions): unknown {

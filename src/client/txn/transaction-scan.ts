@@ -58,6 +58,7 @@ export class TransactionScan implements AsyncIterable<Row> {
   #mustNotBeAborted: () => void;
   /** The read of the next stored row, which concurrent calls of `next` share. */
   #reading: Promise<void> | undefined;
+  #pageRows: number | undefined;
 
   /** Called by `ClusterTransaction.scan`. */
   constructor(parts: TransactionScanParts) {
@@ -73,6 +74,7 @@ export class TransactionScan implements AsyncIterable<Row> {
     this.#isClosed = false;
     this.#mustNotBeAborted = () => undefined;
     this.#reading = undefined;
+    this.#pageRows = undefined;
   }
 
   /** Returns the next row, or undefined at the end. @throws (rejects) the errors of `ClusterTransaction.get` */
@@ -127,6 +129,11 @@ export class TransactionScan implements AsyncIterable<Row> {
     (this.#reading ??= this.#read()).catch(() => undefined);
   }
 
+  /** See `ClusterScan.setPageRows`. @internal */
+  setPageRows(count: number): void {
+    this.#pageRows = count;
+  }
+
   #ownInRange(): OwnWrite[] {
     const own = this.#parts.own.filter(({ key }) => containsKey(this.#range, key));
     return this.#parts.plan.isReverse ? own : own.reverse();
@@ -142,6 +149,7 @@ export class TransactionScan implements AsyncIterable<Row> {
       // A seek has moved the scan meanwhile if the range is another object. The caller then reads again.
       if (range !== this.#range) return;
       this.#stored = stored;
+      if (this.#pageRows !== undefined) stored.setPageRows(this.#pageRows);
       const row = await stored.next();
       if (range !== this.#range) return;
       this.#isStoredOver = row === undefined;

@@ -12,6 +12,7 @@ import { mustBeMeant } from '../../engine/key-range.js';
 import type { Key, WriteOptions } from '../../requests/types.js';
 import type { DecodedReads, IndexHost, PlainView } from '../../indexes/host.js';
 import { listedNames, notACollection } from '../../indexes/format/layout.js';
+import type { LiveHost } from '../../lists/feeds.js';
 import type { LockHost } from '../../locks/host.js';
 import type { RangeEstimate } from '../../rpc/messages/kv.js';
 import { HandleView } from '../../views/handle-view.js';
@@ -37,7 +38,7 @@ export class ClientView extends HandleView<ClusterClient, ClusterTransaction> {
     return this.format.isBytes;
   }
 
-  async count(range: object = {}, options?: ClusterCountOptions): Promise<number> {
+  protected async countKeys(range: object = {}, options?: ClusterCountOptions): Promise<number> {
     return this.rows.count(storedRange(this.format, range), options);
   }
 
@@ -64,6 +65,11 @@ export class ClientView extends HandleView<ClusterClient, ClusterTransaction> {
 
   protected lockHost(): LockHost<ClientTransactionView> {
     return this.client.lockHost(this.format.prefix, (rows) => this.viewOf(rows));
+  }
+
+  /** @internal */
+  get liveHost(): LiveHost {
+    return this.client.liveHost;
   }
 
   protected collectionOf(format: RowFormat, name: string): ClientView {

@@ -1,6 +1,9 @@
 /** Connects the reads of the views (src/views) to the cluster client. */
+import { detach } from '../../base/bytes/bytes.js';
+import { ChunkSource } from '../../lists/chunk-source.js';
 import { encodeCursor } from '../../paging/cursor.js';
 import type { Backend } from '../../views/backend.js';
+import type { Row } from '../cluster-scan.js';
 import { type ByteScan, decodeRow, DecodingScan } from './typed-scan.js';
 
 export const CLUSTER_BACKEND: Backend<ByteScan> = {
@@ -15,5 +18,15 @@ export const CLUSTER_BACKEND: Backend<ByteScan> = {
     const hasNoValue = plan.scan.keysOnly === true && !format.isPlain;
     const rows = stored.slice(0, plan.limit).map((row) => decodeRow(row, format, hasNoValue));
     return { rows, cursor };
+  },
+  listRows(scan, format, plan, maxRead) {
+    const hasNoValue = plan.scan.keysOnly === true && !format.isPlain;
+    // The cursor needs the stored key, which a custom decoder or the filter could modify.
+    const sharesKeys = format.hasCustomKeys || format.hasByteKeys;
+    return new ChunkSource(scan, plan, maxRead, (chunk) => (at) => {
+      const row = chunk[at] as Row;
+      const own = sharesKeys ? { ...row, key: detach(row.key, 0, row.key.length) } : row;
+      return decodeRow(own, format, hasNoValue);
+    });
   },
 };

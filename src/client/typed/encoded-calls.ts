@@ -10,7 +10,13 @@
  *   a common signature. So the plain overload has only the options that the embedded database accepts too.
  */
 import type { DatabaseOperation } from '../../api/database.js';
-import type { BufferedModify, BufferedWrites, KeyReads, RowMethods } from '../../api/overloads.js';
+import type {
+  BufferedModify,
+  BufferedWrites,
+  Finds,
+  KeyReads,
+  RowMethods,
+} from '../../api/overloads.js';
 import type { DeleteChange, PutChange, Watch } from '../../base/rows/change.js';
 import type {
   As,
@@ -62,17 +68,17 @@ interface BufferedOptions<K, X extends string = never> {
   range: WithKeys<ClusterRange, K>;
 }
 
+/** The options that `find` shares with a scan, apart from the range. */
+type FindScan = Pick<ClusterScanOptions, 'columnFamily' | 'keysOnly' | keyof AsOf>;
+
 /** The table of options `O` for the generic overloads, which apply only to a call that names an encoding. */
 type Encoded<O> = { [M in keyof O]: O[M] & NamesEncoding };
 
 /** `X` names the options that the embedded call lacks, and `S` is the type of a scan without encodings of its own. */
-interface EncodedReads<K, V, X extends string, S> extends KeyReads<
-  K,
-  V,
-  'async',
-  ReadOptions<X | 'reuse'>,
-  Encoded<ReadOptions>
-> {
+interface EncodedReads<K, V, X extends string, S>
+  extends
+    KeyReads<K, V, 'async', ReadOptions<X | 'reuse'>, Encoded<ReadOptions>>,
+    Finds<K, V, Omit<FindScan, X>> {
   /** Opens a scan over a range of keys, whose rows all come from one snapshot. Close the scan if you do not read it to the end. */
   scan<KE extends Asked = undefined, VE extends Asked = undefined>(
     options: WithKeys<ClusterScanOptions, As<K, KE>> & SomeEncodings<KE, VE>,

@@ -8,6 +8,7 @@ import { BYTE_ROWS, isEncodedBatch } from '../../encoding/call-options.js';
 import { overrideEncodedMethods } from '../../encoding/encoded-methods.js';
 import type { BatchInput, Key, WriteOptions } from '../../requests/types.js';
 import type { IndexHost } from '../../indexes/host.js';
+import type { FindOptions, FoundPage } from '../../lists/types.js';
 import type { Election, Lock, LockOptions } from '../../locks/types.js';
 import { HANDLE_VIEW_CALLS } from '../../views/handle-view.js';
 import { ClusterClient } from '../cluster-client.js';
@@ -62,6 +63,21 @@ export interface ForwardedCalls extends ClientViewCalls<Uint8Array, Uint8Array> 
    * @throws the errors of `get`
    */
   page(options?: ClusterPageOptions): Promise<ClusterPage>;
+
+  /**
+   * Returns one page of the rows that match a filter, and a cursor for the next page. The filter runs in this process, so every examined
+   * row crosses the network. See docs/guides/lists.md.
+   * @example
+   * ```ts
+   * await db.put('ticket:1', { status: 'closed' });
+   * await db.put('ticket:2', { status: 'open' });
+   * const { rows } = await db.find({ prefix: 'ticket:', filter: (ticket) => ticket.status === 'open' });
+   * console.log(rows[0].key); // ticket:2
+   * ```
+   * @throws NOKV_INVALID if the filter returns a promise, or if `keysOnly` is set beside a filter.
+   * @throws the errors of `page`, the reason of `options.signal`, and whatever the filter throws
+   */
+  find(options?: ClusterPageOptions & FindOptions): Promise<FoundPage>;
 }
 
 export class EncodedClient extends ClusterClient {

@@ -12,6 +12,7 @@ import type {
   WithValue,
 } from '../../encoding/types.js';
 import type { AtomicOptions, WriteOptions } from '../../requests/types.js';
+import type { Filtered } from '../../lists/types.js';
 import type { Election, Lock, LockOptions } from '../../locks/types.js';
 import type { RangeEstimate } from '../../rpc/messages/kv.js';
 import type { NodeStatus } from '../../rpc/messages/status.js';
@@ -85,7 +86,10 @@ export interface CollectionCalls<K, V> extends TypedReads<K, V>, ClientViewCalls
   batch(operations: readonly DatabaseOperation<K, V>[], options?: WriteOptions): Promise<void>;
 
   /** Returns the exact number of rows in a range. See `ClusterClient.count`. */
-  count(range?: WithKeys<ClusterCountRange, K>, options?: ClusterCountOptions): Promise<number>;
+  count(
+    range?: WithKeys<ClusterCountRange, K> & Filtered<K, V>,
+    options?: ClusterCountOptions,
+  ): Promise<number>;
 
   /** Estimates the number of rows and bytes in a range. See `ClusterClient.estimate`. */
   estimate(range?: WithKeys<ClusterRange, K>): Promise<RangeEstimate>;

@@ -1,6 +1,7 @@
 /** The types of the reads that typed clients and typed transactions share. */
 import type { Given } from '../../encoding/encoding.js';
 import type { Range, WithKeys } from '../../encoding/types.js';
+import type { FindOptions, FoundPage } from '../../lists/types.js';
 import type { RowEntry } from '../../requests/types.js';
 import type {
   ClusterGetOptions,
@@ -34,4 +35,7 @@ export interface TypedReads<K, V> {
 
   /** Returns one page of a range, and a cursor for the next page. See `ClusterClient.page`. */
   page(options?: WithKeys<ClusterPageOptions, K>): Promise<ClusterPage<K, V>>;
+
+  /** Returns one page of the rows that match a filter, and a cursor for the next page. See `ClusterClient.find`. */
+  find(options?: WithKeys<ClusterPageOptions, K> & FindOptions<K, V>): Promise<FoundPage<K, V>>;
 }

@@ -12,6 +12,7 @@ import type {
   ByteRange,
   ByteReads,
   DirectAccess,
+  DirectReads,
   EntryScan,
   IndexRow,
   IndexScan,
@@ -28,14 +29,16 @@ export interface ReadOptions extends Pick<ScanOptions, 'reverse' | 'limit'> {
 }
 
 /** The checks of an `IndexReader`. */
-interface Checks {
+export interface Checks {
   /** Runs `read` on the stored index. `discard` receives the result of a wrong guess. @throws NokvError unless the index can be read */
   withIndex<T>(
     reads: ByteReads,
     read: (index: LiveIndex) => Awaitable<T>,
     discard?: (result: T) => void,
   ): Awaitable<T>;
-  rowOf(index: LiveIndex, entry: JoinedEntry): IndexRow | undefined;
+  /** Like `withIndex`, for the direct reads of an embedded database. */
+  readyIn(reads: DirectReads): LiveIndex;
+  readonly rowOf: (index: LiveIndex, entry: JoinedEntry) => IndexRow | undefined;
 }
 
 interface CountOptions {

@@ -5,6 +5,7 @@ import { typeError } from '../../base/errors.js';
 import { endOf, isPrefixEnd, prefixIn } from '../../base/prefix-end.js';
 import { KeyWriter } from '../../encoding/key-writer.js';
 import { checkNames } from '../../requests/option-names.js';
+import { countIn, countSearchOf, findIn, type Search, searchOf } from '../../lists/find.js';
 import { encodeCursor } from '../../paging/cursor.js';
 import { planPage } from '../../paging/page-plan.js';
 import type { Page } from '../../paging/types.js';
@@ -25,7 +26,8 @@ import type {
 } from '../host.js';
 import { contradiction, missingIndex, unreadableIndex } from '../index-errors.js';
 import { kindOf } from '../format/index-kinds.js';
-import { IndexRange, type ReadOptions } from './index-range.js';
+import { IndexLists } from './index-lists.js';
+import { type Checks, IndexRange, type ReadOptions } from './index-range.js';
 import { joinedEntry, readsAt, readsOf } from './joined-reads.js';
 import { Scope } from '../txn/scope.js';
 
@@ -41,13 +43,21 @@ export interface IndexPosition {
 const BOUNDS = ['prefix', 'gte', 'gt', 'lte', 'lt'] as const;
 const namesWith = (
   ...more: string[]
-): Record<'get' | 'count' | 'scan' | 'page', ReadonlySet<string>> => ({
+): Record<'get' | 'count' | 'scan' | 'page' | 'find', ReadonlySet<string>> => ({
   get: new Set(more),
-  count: new Set([...BOUNDS, ...more]),
+  count: new Set([...BOUNDS, 'filter', ...more]),
   scan: new Set([...BOUNDS, 'reverse', 'limit', ...more]),
   page: new Set([...BOUNDS, 'reverse', 'limit', 'cursor', ...more]),
+  find: new Set([...BOUNDS, 'reverse', 'limit', 'cursor', 'filter', 'maxRead', 'signal', ...more]),
 });
 const [NAMES, NAMES_IN_TRANSACTION] = [namesWith('snapshot'), namesWith()];
+const LIVE_NAMES: ReadonlySet<string> = new Set([
+  ...BOUNDS,
+  'reverse',
+  'limit',
+  'filter',
+  'signal',
+]);
 
 export class IndexReader implements IndexShape {
   readonly name: string;
@@ -63,6 +73,11 @@ export class IndexReader implements IndexShape {
   readonly #readyIn = new WeakMap<object, { readonly seq: number; readonly index: LiveIndex }>();
   /** Holds the claim of the latest lookup. */
   readonly #claim = new KeyWriter();
+  readonly #checks: Checks = {
+    withIndex: (reads, read, discard) => this.#withIndex(reads, read, discard),
+    readyIn: (reads) => this.#readyNow(reads),
+    rowOf: (index, entry) => this.#verified(index, entry, this.#decode(entry)),
+  };
 
   constructor(keys: CollectionKeys, shape: IndexShape) {
     const { name, fields, unique } = shape;
@@ -151,7 +166,39 @@ export class IndexReader implements IndexShape {
   }
 
   async count(given: unknown = {}, options: object = {}): Promise<number> {
-    return this.#range(given, NAMES.count).count(options);
+    return this.#count(given, options, undefined);
+  }
+
+  #count(given: unknown, options: object, scope: Scope | undefined): Awaitable<number> {
+    const names = (scope === undefined ? NAMES : NAMES_IN_TRANSACTION).count;
+    const search = countSearchOf(given as object, options, names);
+    if (search.filter === undefined) {
+      const { filter: _, ...bounds } = given as { readonly filter?: undefined };
+      const range = this.#range(bounds, names);
+      return scope === undefined ? range.count(options) : range.countIn(scope, options);
+    }
+    const lists = this.#lists(search);
+    return countIn(scope === undefined ? lists.rows() : lists.rowsIn(scope), search);
+  }
+
+  async find(given: object = {}): Promise<unknown> {
+    const search = searchOf(given, NAMES.find);
+    return findIn(this.#lists(search).rows(), search);
+  }
+
+  live(given: object = {}): unknown {
+    const search = searchOf(given, LIVE_NAMES);
+    return this.#lists({ ...search, page: copied(search.page) }).live();
+  }
+
+  #lists(search: Search): IndexLists {
+    const { isEmbedded } = this.keys.host;
+    const { snapshot, ...page } = this.#optionsOf(
+      isEmbedded ? search.page : copied(search.page),
+      NAMES.page,
+    );
+    const { filter, maxRead, signal } = search;
+    return new IndexLists(this.keys, this.#checks, { filter, maxRead, signal, page }, snapshot);
   }
 
   /** Implements `LayeredPlace`. */
@@ -166,15 +213,16 @@ export class IndexReader implements IndexShape {
       page: (given: unknown = {}) => scope.readIndex((own) => this.pageIn(transaction, own), given),
       scan: (given: unknown = {}) => this.#range(given, names.scan).scanIn(scope),
       count: async (given: unknown = {}, options: object = {}) =>
-        this.#range(given, names.count).countIn(scope, options),
+        this.#count(given, options, scope),
+      find: async (given: object = {}) => {
+        const search = searchOf(given, names.find);
+        return findIn(this.#lists(search).rowsIn(scope), search);
+      },
     };
   }
 
   #range(given: unknown, names: ReadonlySet<string>): IndexRange {
-    return new IndexRange(this.keys, this.#optionsOf(copied(given), names), {
-      withIndex: (reads, read, discard) => this.#withIndex(reads, read, discard),
-      rowOf: (index, entry) => this.#verified(index, entry, this.#decode(entry)),
-    });
+    return new IndexRange(this.keys, this.#optionsOf(copied(given), names), this.#checks);
   }
 
   /** Returns the reads of the snapshot that the options of a lookup name, if any. */

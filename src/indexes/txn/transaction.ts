@@ -123,6 +123,10 @@ export class DefinedTransactionView {
     return this.#read('page', options);
   }
 
+  async find(options?: object): Promise<unknown> {
+    return await this.#read('find', options);
+  }
+
   scan(options?: object): ReturnType<DecodedReads['scan']> {
     const scan = this.#scope.readRows((own) => this.#rows.scan(own), options);
     return scan instanceof Promise ? new DeferredScan(scan) : scan;

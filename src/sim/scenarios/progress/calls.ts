@@ -41,11 +41,12 @@ type Local =
   | 'collection'
   | 'hasByteRows'
   | 'isClosed'
+  | 'liveHost'
   | 'lockHost'
   | 'status'
   | 'sync'
   | 'untilWritten';
-/** These methods send the same requests as `get`, `getMany`, `add`, `scan`, `clear`, `update` or `transaction`. */
+/** These methods send the same requests as `get`, `getMany`, `add`, `scan`, `watch`, `clear`, `update` or `transaction`. */
 type Alias =
   | 'getAsync'
   | 'getEntry'
@@ -53,6 +54,8 @@ type Alias =
   | 'min'
   | 'max'
   | 'page'
+  | 'find'
+  | 'live'
   | 'modify'
   | 'collections'
   | 'begin'
