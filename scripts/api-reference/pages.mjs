@@ -10,14 +10,14 @@ const callsOf = (type, names) => words(names).map((name) => `${type}.${name}`);
 
 /** The calls of a database or transaction appear in this order, and the others after them in the order of their declarations. */
 export const CALL_ORDER = words(`
-  constructor get getMany getEntry has getAsync getManyAsync put modify del batch add min max scan page iterator count estimate deleteRange
-  clear transaction update view begin snapshot versions watch collection define collections lock tryLock election backup followBackup
-  commit rollback savepoint rollbackTo in sync close`);
+  constructor get getMany getEntry has getAsync getManyAsync put modify del batch add min max scan page find iterator count estimate
+  deleteRange clear transaction update view begin snapshot versions watch live collection define collections lock tryLock election backup
+  followBackup commit rollback savepoint rollbackTo in sync close`);
 
 /** The rows of a table of options appear in this order, after those that it does not name. */
 export const OPTION_ORDER = words(`
-  prefix gte gt lte lt reverse limit cursor keysOnly after ttlMs expiresAt keepExpiry ifAbsent ifValue ifVersion retries isolation readOnly
-  timeoutMs durability snapshot asOf staleMs signal reuse detectConflicts columnFamily version readVersion`);
+  prefix gte gt lte lt filter reverse limit cursor maxRead keysOnly after ttlMs expiresAt keepExpiry ifAbsent ifValue ifVersion retries
+  isolation readOnly timeoutMs durability snapshot asOf staleMs signal reuse detectConflicts columnFamily version readVersion`);
 
 /** The types whose members have their home elsewhere: where their comments say, or in the language's strings and arrays. */
 export const DESCRIBED_ELSEWHERE = words(
@@ -38,7 +38,7 @@ export const REFUSED_OPTIONS = {
 };
 
 const MAIN_CALLS = `get getMany getEntry put del batch add scan page count deleteRange clear transaction begin snapshot watch collection lock
-  modify election close`;
+  modify find live election close`;
 
 const COMMON_INTERFACE = (db, transaction, scan) => ({
   Database: db,

@@ -61,6 +61,8 @@ async function callsOf(db: Database<string, number>): Promise<Record<string, () 
       sessions.modify('s', () => ++n, { ttlMs: 3_600_000 }),
     '`get` of a unique index': () => byEmail.get(['ada']),
     '`page` of an index': () => byEmail.page({ limit: 20 }),
+    '`find` of an index, if its first rows match': () =>
+      byEmail.find({ limit: 2, filter: () => true }),
     'The first rows of a `scan` of an index': () => byEmail.scan({ limit: 2 }).take(2),
     '`count` of a small range of an index': () => byEmail.count(),
     // The renewals of the locks would disturb any later call.

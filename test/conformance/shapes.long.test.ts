@@ -4,6 +4,7 @@ import type { DatabaseRows, DatabaseScan, DatabaseTransaction } from '../../src/
 import { Prng } from '../../src/base/prng.js';
 import { testAtomicOperations, testLargeReadSet } from './atomic-operations.js';
 import { describeAwaitedStore } from './awaited-store.js';
+import { testFilters, testFind, testLive } from './lists.js';
 import { testModify } from './modify.js';
 import { testCursors, testPages, testPrefixEnds } from './paging.js';
 import { type Shape, SHAPES } from './shapes.js';
@@ -43,6 +44,9 @@ describe.each(SHAPES)('%s', (name, start) => {
   describe('seek', () => testSeek(test));
   describe('page', () => testPages(test));
   describe('cursors of page', () => testCursors(test));
+  describe('find', () => testFind(test));
+  describe('filters', () => testFilters(test));
+  describe('live', () => testLive(test));
   describe('modify', () => testModify(test));
   describe('endOf', () => testPrefixEnds(test));
   describe('range deletes', () => testRangeDeletes(test));

@@ -145,6 +145,12 @@ describe('a cluster', () => {
       const users = await defineUsers(reader);
       await expectIndexesToMatch(users);
       expect(await rejectionOf(users.put('a', {}))).toMatchObject({ code: 'NOKV_DENIED' });
+      const byEmail = await users.index('email', EMAIL);
+      const query = { filter: () => true };
+      const list = byEmail.live(query);
+      expect((await list.next()).value?.rows).toEqual((await byEmail.find(query)).rows);
+      await created.del('u0000');
+      expect([(await list.next()).value?.rows.length, await byEmail.count(query)]).toEqual([2, 2]);
     };
     await world.settled(run());
   });

@@ -119,12 +119,23 @@ describe('a user with prefixes', () => {
       }),
     );
     expect(await world.settled(app.count({ prefix: 'x/' }))).toBe(3);
+    const query = { prefix: 'x/', filter: () => true };
+    expect(await world.settled(app.count(query))).toBe(3);
+    expect((await world.settled(app.find(query))).rows).toHaveLength(3);
+    expect((await world.settled(app.live(query).next())).value?.rows).toHaveLength(3);
+    // A cursor of another user's row cannot widen the range.
+    await world.settled(other.put('b/2', 'hidden'));
+    const { cursor } = await world.settled(other.find({ prefix: 'b/', limit: 1 }));
+    expect((await world.settled(app.find({ ...query, cursor }))).rows).toHaveLength(3);
     expect(await world.settled(app.count({ prefix: 'a/', gte: 'a/9', lt: 'a/1' }))).toBe(0);
     await world.settled(app.estimate({ prefix: 'a/' }));
     await world.settled(app.clear({ prefix: 'a/' }));
     const denied = [
       () => app.get('b/1'),
       () => app.count({ gte: 'a/' }),
+      () => app.count({ ...query, prefix: 'b/' }),
+      () => app.find({ ...query, prefix: 'b/' }),
+      () => app.live({ ...query, prefix: 'b/' }).next(),
       () => app.clear({ prefix: 'b/' }),
       () => app.watch({ prefix: 'b/' }).next(),
       () => app.batch(['a/3', 'y/1'].map((key) => ({ type: 'put', key, value: 'v' }))),
@@ -298,6 +309,24 @@ it('a user who may read all keys can take and follow backups', async () => {
 });
 
 describe('a revocation', () => {
+  it('ends a live list, but not one in the range that is still granted', async () => {
+    const world = await started();
+    const [reader, other] = [await world.connectAs('reader'), await world.connectAs('other')];
+    const [wide, narrow] = [reader.live({ prefix: 'y/' }), reader.live({ prefix: 'y/1' })];
+    await world.settled(Promise.all([wide.next(), narrow.next()]));
+    const waiting = Promise.allSettled([wide.next(), narrow.next()]);
+    await world.pass(500);
+    await world.change((catalog) =>
+      edits.grantPrefix(catalog, 'reader', { prefix: Buffer.from('y/1'), isWritable: false }),
+    );
+    await world.change((catalog) => edits.revokePrefix(catalog, 'reader', Buffer.from('y/')));
+    await world.settled(other.put('y/1', 'after the revocation'));
+    expect(await world.settled(waiting)).toMatchObject([
+      { reason: DENIED },
+      { value: { value: { rows: [{}] } } },
+    ]);
+  });
+
   it('reaches open connections and waiting watches', async () => {
     const world = await started();
     const [reader, other] = [await world.connectAs('reader'), await world.connectAs('other')];
