@@ -288,7 +288,8 @@ describe.each(['one process', 'another member'] as const)('in %s', (name) => {
     const overwrite = async (): Promise<void> => {
       for (let i = 0; i < 3; i++)
         await form.other.put('a', 'b').then(() => (form.other as Db).flush());
-      await form.advance(5000);
+      // The owner of a shared database always keeps a short history.
+      await form.advance(200_000);
     };
     const run = async (): Promise<void> => {
       await form.db.live().next();
