@@ -193,10 +193,10 @@ export class IndexReader implements IndexShape {
 
   #lists(search: Search): IndexLists {
     const { isEmbedded } = this.keys.host;
-    const { snapshot, ...page } = this.#optionsOf(
-      isEmbedded ? search.page : copied(search.page),
-      NAMES.page,
-    );
+    const given = isEmbedded ? search.page : copied(search.page);
+    const page: { snapshot?: unknown } = this.#optionsOf(given, NAMES.page);
+    const { snapshot } = page;
+    if ('snapshot' in page) delete page.snapshot;
     const { filter, maxRead, signal } = search;
     return new IndexLists(this.keys, this.#checks, { filter, maxRead, signal, page }, snapshot);
   }
