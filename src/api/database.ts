@@ -53,6 +53,7 @@ import type { HasView, TakesOperations, ViewBox, ViewOf } from './view-types.js'
 export type { Awaitable, DatabaseRow, DatabaseScan, DatabaseSnapshot };
 
 interface InFamily {
+  /** The column family. Default: `default`. */
   readonly columnFamily?: FamilyName;
 }
 interface AtSnapshot extends InFamily {

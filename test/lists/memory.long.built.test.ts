@@ -36,11 +36,11 @@ const SCRIPT = `
     gc();
     return { alive, bytes: process.memoryUsage().heapUsed };
   };
-  await round(0);
-  const before = await round(1000);
-  for (const first of [2000, 3000, 4000]) await round(first);
-  const after = await round(5000);
-  console.log(JSON.stringify({ alive: after.alive, bytesPerList: (after.bytes - before.bytes) / 4000 }));
+  // The heap grows during the first rounds, while the compiler optimizes the code.
+  let before, after;
+  for (let i = 0; i < 6; i++) before = await round(1000 * i);
+  for (let i = 6; i < 14; i++) after = await round(1000 * i);
+  console.log(JSON.stringify({ alive: after.alive, bytesPerList: (after.bytes - before.bytes) / 8000 }));
   await db.close();
 `;
 
