@@ -157,7 +157,11 @@ export interface IndexReads<
    * the range. With a `filter`, it reads the rows too, and counts the entries whose rows match.
    * @throws the errors of `get`, the reason of `options.signal`, and whatever the filter throws
    */
-  count(range?: IndexQuery<K, V, F> & R, options?: Abortable): Promise<number>;
+  // The second member of the union exists only if a program has chosen an `R` with a `filter` of its own, which release 0.9.0 allows.
+  count(
+    range?: (IndexQuery<K, V, F> & R) | (IndexRange<F> & Extract<R, { filter: unknown }>),
+    options?: Abortable,
+  ): Promise<number>;
 }
 
 /** An index of a defined collection. `DefinedCollection.index` returns it. `F` is the tuple of the types of its fields. */

@@ -9,6 +9,7 @@ import { hasCode } from '../base/errors.js';
 import type { UserRange } from '../base/key-range.js';
 import type { Change, PutChange, Watch } from '../base/rows/change.js';
 import { Backoff } from '../base/time/backoff.js';
+import { Poller } from '../base/time/poll.js';
 import type { RowFormat } from '../encoding/row-format.js';
 import { boundsOf } from '../engine/key-range.js';
 import type { LocalEvents } from '../locks/local-events.js';
@@ -112,13 +113,14 @@ class Feed {
   }
 
   async #run(): Promise<void> {
+    const poller = new Poller(this.#host.env.clock, { delayMs: () => this.#backoff.nextMs() });
     for (;;) {
       try {
         return await this.#deliver();
       } catch (error) {
         if (!hasCode(error, 'NOKV_HISTORY_GONE')) throw error;
       }
-      await this.#host.env.clock.sleep(this.#backoff.nextMs());
+      await poller.sleep();
       if (this.#isEnded) return;
       this.#watch = this.#host.watch(this.#options);
       for (const subscriber of this.subscribers) subscriber.onGap();

@@ -15,6 +15,7 @@ import { containsKey, successorOf, type UserRange } from '../base/key-range.js';
 import { MIB } from '../base/limits.js';
 import type { PutChange } from '../base/rows/change.js';
 import { Backoff } from '../base/time/backoff.js';
+import { Poller } from '../base/time/poll.js';
 import type { RowFormat } from '../encoding/row-format.js';
 import { keyRangeOf } from '../engine/key-range.js';
 import { CLOSING } from '../locks/local-events.js';
@@ -186,6 +187,7 @@ export class LivePages implements LiveList<unknown, unknown> {
   async #refresh(): Promise<void> {
     const { clock, random } = this.#host.env;
     const backoff = new Backoff(RETRY_MS_MIN, RETRY_MS_MAX, random);
+    const poller = new Poller(clock, { delayMs: () => backoff.nextMs() });
     this.#isRefreshing = true;
     try {
       while (this.#isDue) {
@@ -193,7 +195,7 @@ export class LivePages implements LiveList<unknown, unknown> {
         if (this.#state !== undefined) await clock.nextTurn();
         if (this.#isEnded) return;
         if (await this.#readOnce()) backoff.reset();
-        else await clock.sleep(backoff.nextMs());
+        else await poller.sleep();
       }
     } catch (error) {
       this.#end({ error });

@@ -173,7 +173,10 @@ export function testFilters(test: Test): void {
     for (const isCount of [false, true]) {
       const controller = new AbortController();
       const { signal } = controller;
-      const filter = (): undefined => void controller.abort(reason);
+      const filter = (): boolean => {
+        controller.abort(reason);
+        return false;
+      };
       const call = isCount ? db.count({ filter }, { signal }) : db.find({ filter, signal });
       await expect(call).rejects.toBe(reason);
     }

@@ -120,7 +120,10 @@ describe('an embedded find', () => {
         return nextTurn.mock.calls.length;
       };
       expect(await turnsOf(() => db.find({ filter: () => false }))).toBeGreaterThanOrEqual(19);
-      const slow = (): undefined => void env.clock.advance(1);
+      const slow = (): boolean => {
+        env.clock.advance(1);
+        return false;
+      };
       expect(await turnsOf(() => db.find({ filter: slow, maxRead: 200 }))).toBeGreaterThan(10);
       await db.batch(puts.slice(1, -1).map(({ key }) => ({ type: 'del', key })));
       const pages = [await db.find({ reverse, limit: 1 })];

@@ -58,9 +58,9 @@ export function testOn(
     const form = await start();
     const run = async (): Promise<void> => {
       const tickets = await ticketsOf(form.db);
-      const byOwner = (await tickets.index('owner', {
+      const byOwner = await tickets.index('owner', {
         fields: ['owner'],
-      })) as unknown as Desk['byOwner'];
+      });
       const puts = Array.from({ length: 10 }, (_, i) => ({
         key: `t${i}`,
         value: { owner: 'bo', isOpen: i % 2 === 0 },

@@ -117,7 +117,7 @@ export const WRITTEN_PROGRAMS = {
     'modify with an encoding': `(x: nokv.Db) => x.modify('a', (text) => text.trim(), { valueEncoding: 'utf8' })`,
     // These programs have no `modify` in their transactions, or convert between the types that have gained it.
     'a whole fake of a transaction':
-      `(x: Pick<nokv.DatabaseTransaction, Exclude<keyof nokv.DatabaseTransaction, 'modify'>>): ` +
+      `(x: Pick<nokv.DatabaseTransaction, Exclude<keyof nokv.DatabaseTransaction, 'modify' | 'find'>>): ` +
       `Pick<nokv.DatabaseRows, 'begin' | 'transaction'> => ({ begin: () => x, transaction: async (fn) => fn(x) })`,
     'a wrapper of defined transactions':
       `(x: ${TAGGED}, wrap: (view: ${TAGGED_VIEW}) => typeof view): Pick<typeof x, 'begin' | 'transaction'> => ` +
