@@ -57,6 +57,8 @@ export interface TombstoneSet {
     seqMax: number,
     versionMax: number,
   ): RangeTombstone | undefined;
+  /** True if any tombstone, whatever its version, overlaps [lower, upper). Unlike `clip`, it rebuilds no index. @throws CorruptionError */
+  overlaps(lower: Uint8Array, upper: Uint8Array): boolean;
   /**
    * Yields the fragments that overlap [lower, upper) in key order, clipped to that range. An undefined bound is unbounded.
    * Fragments are built lazily, because the lists of many overlapping tombstones could exhaust memory. @throws CorruptionError
@@ -232,6 +234,19 @@ export class RangeTombstones implements TombstoneSet {
       }
     }
     return undefined;
+  }
+
+  overlaps(lower: Uint8Array, upper: Uint8Array): boolean {
+    const meets = (from: Uint8Array, to: Uint8Array): boolean =>
+      compareArrays(from, upper) < 0 && compareArrays(lower, to) < 0;
+    if (this.#tail.some((one) => meets(one.lower, one.upper))) return true;
+    const bounds = this.#bounds;
+    // The piece after a gap is always covered.
+    let piece = Math.max(0, indexAbove(bounds, lower, 0, lower.length) - 1);
+    if (this.#depths[piece] === 0) piece++;
+    return (
+      piece < this.#pieces && meets(bounds[piece] as Uint8Array, bounds[piece + 1] as Uint8Array)
+    );
   }
 
   *clip(

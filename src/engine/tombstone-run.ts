@@ -78,6 +78,19 @@ export class TombstoneRun implements TombstoneSet {
     );
   }
 
+  overlaps(lower: Uint8Array, upper: Uint8Array): boolean {
+    for (
+      let at = indexAbove(this.#uppers, lower, 0, lower.length);
+      at < this.#tables.length;
+      at++
+    ) {
+      const table = this.#tables[at] as Table;
+      if (compareArrays(table.meta.lower, upper) >= 0) break;
+      if (table.tombstones().overlaps(lower, upper)) return true;
+    }
+    return false;
+  }
+
   *clip(
     lower: Uint8Array | undefined,
     upper: Uint8Array | undefined,

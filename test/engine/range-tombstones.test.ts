@@ -74,6 +74,21 @@ describe('RangeTombstones', () => {
     });
   });
 
+  it('overlaps finds the tombstones that meet a range, in the tail and in the index', () => {
+    forSeeds(repetitions(100, 400), (random) => {
+      const list = randomTombstones(random, 6).filter((t) => compareArrays(t.lower, t.upper) < 0);
+      const indexed = random.below(list.length + 1);
+      const tested = new RangeTombstones(list.slice(0, indexed));
+      for (const t of list.slice(indexed)) tested.add(t.lower, t.upper, t.version, t.seq);
+      const bounds = [keyOf(keyName(random.below(KEYS))), keyOf(keyName(random.below(KEYS)))];
+      const [lower, upper] = bounds.sort(compareArrays) as [Uint8Array, Uint8Array];
+      const meets = (t: RangeTombstone): boolean =>
+        compareArrays(t.lower, upper) < 0 && compareArrays(lower, t.upper) < 0;
+      if (compareArrays(lower, upper) < 0)
+        expect(tested.overlaps(lower, upper)).toBe(list.some(meets));
+    });
+  });
+
   it('clip yields sorted disjoint pieces inside the bounds that cover the same entries there', () => {
     forSeeds(repetitions(25, 100), (random) => {
       const list = randomTombstones(random, 12);

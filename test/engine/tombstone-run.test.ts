@@ -101,6 +101,8 @@ describe('TombstoneRun', () => {
       const upper = random.chance(1, 4) ? undefined : high;
       const all = new RangeTombstones(tables.flatMap((table) => table.list));
       expect([...new TombstoneRun(tables).clip(lower, upper)]).toEqual([...all.clip(lower, upper)]);
+      if (lower !== undefined && upper !== undefined && compareArrays(lower, upper) < 0)
+        expect(new TombstoneRun(tables).overlaps(lower, upper)).toBe(all.overlaps(lower, upper));
     });
   });
 

@@ -166,7 +166,7 @@ describe('VisibleCursor after a failed move', () => {
       return false;
     };
     const { cursor } = onB(
-      [{ covers, findCover: () => undefined, clip: () => expect.fail() }],
+      [{ covers, findCover: () => undefined, overlaps: () => true, clip: () => expect.fail() }],
       isForward,
     );
     broken.isBroken = true;
