@@ -111,6 +111,12 @@ describe('the library', () => {
     );
   });
 
+  it('loads no code of the cluster client for `multiProcess`', () => {
+    const script = USE.replace('{ value', '{ multiProcess: true, value');
+    const { sources } = loadedBy(script, temporaryDirectory());
+    expect(sources.filter((path) => /^src\/(client|raft|redis)/.test(path))).toEqual([]);
+  });
+
   it('loads the code of encryption only with a key', () => {
     const encryptionIn = (script: string): string[] =>
       loadedBy(script, temporaryDirectory()).sources.filter((path) =>
