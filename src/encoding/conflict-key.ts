@@ -39,6 +39,8 @@ export class UsedFormats {
 /** What this module needs of the byte-level transaction of a database or a cluster. */
 interface ByteTransaction {
   readonly isOpen: boolean;
+  /** True if a conflict of this transaction never reaches the caller. */
+  readonly isAlwaysRetried?: boolean;
   onRollback(callback: (reason: { readonly error?: unknown }) => void): void;
 }
 
@@ -47,7 +49,7 @@ const formatsOfTransactions = new WeakMap<ByteTransaction, UsedFormats>();
 
 /** Records that a transaction uses `format`. A failed commit runs the rollback callbacks before it rejects. */
 export function noteFormat(transaction: ByteTransaction, format: RowFormat): void {
-  if (format.hasByteKeys || !transaction.isOpen) return;
+  if (format.hasByteKeys || !transaction.isOpen || transaction.isAlwaysRetried === true) return;
   const known = formatsOfTransactions.get(transaction);
   if (known !== undefined) {
     known.add(format);

@@ -13,8 +13,9 @@ export function plainRow(
   key: unknown,
 ): ModifiedRow<ByteTransaction> & { readonly storedKey: Key } {
   const encoded = format.keyOf(key);
-  // The caller may reuse the bytes of its key as soon as `modify` returns.
-  const storedKey = isBytes(encoded) ? new Uint8Array(encoded) : encoded;
+  // The caller may reuse the bytes of its key as soon as `modify` returns. The key of a collection is a copy already.
+  const storedKey =
+    isBytes(encoded) && format.prefix.length === 0 ? new Uint8Array(encoded) : encoded;
   return {
     storedKey,
     read: (transaction) => transaction.getEntry(storedKey),

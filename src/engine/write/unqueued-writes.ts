@@ -4,6 +4,7 @@
  */
 import { coversEarlierWrites } from '../../requests/checks.js';
 import type { WriteOptions } from '../../requests/types.js';
+import type { LoneAttempt } from '../txn/lone-attempt.js';
 import type { PlainWriter } from '../txn/remote-writer.js';
 
 /** Calls that will share a batch. A put or a delete without a condition joins them through `write`. */
@@ -20,7 +21,15 @@ export interface RunningClear {
 
 export class UnqueuedWrites {
   run: OpenRun | undefined = undefined;
+  /** The open stand-in of a `modify`, which cannot detect conflicts. A run and a stand-in never exist together. */
+  lone: LoneAttempt | undefined = undefined;
   readonly clears = new Set<RunningClear>();
+
+  /** Every call that is about to use the write queue calls this first. */
+  beforeWrite(): void {
+    this.run?.seal();
+    this.lone?.promote();
+  }
 
   /** Returns the result of a call. If the call has asked for the durability `disk`, its success waits for the clears before it. */
   covering<T>(result: Promise<T>, options: WriteOptions = { durability: 'disk' }): Promise<T> {
