@@ -18,10 +18,13 @@
  *   put 64         64 calls are awaited together; SQLite runs them in one transaction
  *   plain put      like put, into a plain collection or a table without indexes
  *   plain put 64   like put 64, without indexes
+ *   get and put    changes a field of a row in the plain collection; SQLite runs two statements
+ *   modify         does the same with `modify`; SQLite runs the two statements in a transaction
  *   tag count      the number of rows with a tag, which is about a fiftieth of all
  *   tag page       20 rows with a tag, from a random date
+ *   updated count  like tag count, after a tenth of the rows have got other tags, and before a compaction
  *
- * The last two read another collection, whose rows have up to three of 150 tags, and an index on each tag and the date. SQLite has a table
+ * The last three read another collection, whose rows have up to three of 150 tags, and an index on each tag and the date. SQLite has a table
  * of tags, which a page joins with the rows.
  *
  *   --baseline PATH         another built checkout of NoKV, which then takes part too, except in the workloads with tags
@@ -46,8 +49,26 @@ import { inTemporaryDirectory, median, printTable } from '../lib/rounds.mjs';
 import { flagsOf, integerOf, orUsage } from '../lib/usage.mjs';
 import { mustBeBuilt } from '../lib/ycsb.mjs';
 
-const WORKLOADS = ['lookup', 'page', 'put', 'put 64', 'plain put', 'plain put 64'];
-const TAG_WORKLOADS = ['tag count', 'tag page'];
+const WORKLOADS = [
+  'lookup',
+  'page',
+  'put',
+  'put 64',
+  'plain put',
+  'plain put 64',
+  'get and put',
+  'modify',
+];
+const TAG_WORKLOADS = ['tag count', 'tag page', 'updated count'];
+/** The table that each workload writes to. */
+const WRITTEN_TABLES = {
+  put: 'indexed',
+  'put 64': 'indexed',
+  'plain put': 'plain',
+  'plain put 64': 'plain',
+  'get and put': 'plain',
+  modify: 'plain',
+};
 /** The unmeasured rounds of each workload, which fill the caches and compile the code. */
 const WARM_ROUNDS = 5;
 const FLUSHES = 8;
@@ -103,10 +124,12 @@ async function measure(processes) {
     const engines = [...processes].filter(
       ([name]) => name !== BASELINE || WORKLOADS.includes(workload),
     );
-    const kind = workload.includes('put') && (workload.startsWith('plain') ? 'plain' : 'indexed');
+    const kind = WRITTEN_TABLES[workload];
     if (kind) flushTimes ??= await flushTimesOf(engines.filter(([name]) => name !== SQLITE));
     if (workload === TAG_WORKLOADS[0])
       for (const [, child] of engines) await ask(child, { loadTags: true });
+    if (workload === 'updated count')
+      for (const [, child] of engines) await ask(child, { updateTags: true });
     const times = await takeTurns(engines, workload, WARM_ROUNDS, settings.rounds);
     const timesOf = (name) =>
       times.get(name).map((us) => us + (flushTimes?.get(name)?.[kind] ?? 0));

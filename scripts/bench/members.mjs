@@ -14,6 +14,7 @@
  *   32 puts    each process has 32 puts in flight; better-sqlite3 is synchronous, so it writes them in one transaction
  *   transfer   each process awaits one transaction at a time, which moves an amount between two random accounts
  *   hot key    like transfer, but every transaction increments the same row
+ *   http       the first process is an HTTP server with 32 connections, which gets and puts a row for each request
  *   pause      the longest wait for a put of the other processes, in milliseconds, after the owner is killed with SIGKILL
  *
  *   --better-sqlite3 PATH   the directory of that package, which is left out by default because it may need a compiler
@@ -31,9 +32,10 @@ import { ROOT } from '../lib/nokv.mjs';
 import { alternate, inTemporaryDirectory, mapValues, printTable } from '../lib/rounds.mjs';
 import { flagsOf, integerOf, namesOf, orUsage } from '../lib/usage.mjs';
 import { mustBeBuilt } from '../lib/ycsb.mjs';
+import { sendRequests } from './members/http.mjs';
 
 const PROCESSES = 4;
-const WORKLOADS = ['get', '5% puts', 'put', '32 puts', 'transfer', 'hot key', 'pause'];
+const WORKLOADS = ['get', '5% puts', 'put', '32 puts', 'transfer', 'hot key', 'http', 'pause'];
 
 const flags = flagsOf(import.meta.url, {
   'better-sqlite3': { type: 'string' },
@@ -62,10 +64,13 @@ const sum = (results, name) => results.reduce((total, result) => total + result[
 
 async function measure(children, workload) {
   const askAll = (command) => Promise.all(children.map((child) => ask(child, command)));
-  const run = { run: workload, ms: 1000 * settings.seconds };
-  const warm = await askAll(run);
+  const ms = 1000 * settings.seconds;
+  const server = workload === 'http' && (await ask(children[0], { serve: true }));
+  const run = async () =>
+    server ? [await sendRequests(server.port, ms)] : askAll({ run: workload, ms });
+  const warm = await run();
   const before = await askAll({ cpu: true });
-  const results = await askAll(run);
+  const results = await run();
   // The process that finishes first may still work for the others, so all CPU times are taken at the end.
   const after = await askAll({ cpu: true });
   const operations = sum(results, 'operations');

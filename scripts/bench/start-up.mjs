@@ -4,11 +4,14 @@
  *   npm run bench:start-up -- [--rounds 21] [--build DIR] [--json]
  *
  * Each process loads its library with `require` or `import`, opens a database of 10,000 rows for writing, and gets one row. The time
- * includes all threads, and Node's own start, which the first row shows. The last row is the whole command `nokv get`. The figures are
- * medians of alternating rounds. --build measures the NoKV of another built checkout.
+ * includes all threads, and Node's own start, which the first row shows. The row `nokv get` is that whole command. The joining member opens
+ * a database of the same size with `multiProcess`, while another process is its owner. The figures are medians of alternating rounds.
+ * --build measures the NoKV of another built checkout.
  */
+import { fork } from 'node:child_process';
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { ask, killAll } from '../lib/children.mjs';
 import { ROOT } from '../lib/nokv.mjs';
 import {
   alternate,
@@ -29,6 +32,9 @@ const rounds = orUsage(import.meta.url, () => integerOf(flags, 'rounds', 1, 1000
 const REPORT = `const { user, system } = process.cpuUsage(); console.log('\\n' + (user + system) / 1000);`;
 const FILL = `await Promise.all(Array.from({ length: 10_000 }, (_, i) => db.put('key' + i, 'x'.repeat(100))));`;
 const READ = `if (db.get('key7') === undefined) throw new Error('The row is missing'); ${REPORT}`;
+const MEMBER = `require('nokv').open('member-data', { multiProcess: true })`;
+/** The owner stays alive because it listens for messages. It closes the database once, as the program that fills the plain one does. */
+const OWNER = `${MEMBER}.then(async (db) => { ${FILL} await db.close(); await ${MEMBER}; process.on('message', () => {}).send({}); });`;
 const LOADERS = {
   require: ['cjs', (name) => `const { open } = require('${name}');`],
   import: ['mjs', (name) => `import { open } from '${name}';`],
@@ -66,7 +72,15 @@ await inTemporaryDirectory(async (base) => {
   writeFileSync(join(base, 'at-exit.cjs'), `process.on('exit', () => { ${REPORT} });`);
   const command = ['node_modules/nokv/bin/run.js', 'get', 'key7', '--workdir', 'nokv-data'];
   contenders['nokv get'] = () => run('--require', './at-exit.cjs', ...command);
-  const medians = await alternate({ title: 'Start-up', rounds, base }, contenders);
+  contenders['a joining member'] = program(
+    'join.cjs',
+    `${MEMBER}.then((db) => { ${READ} return db.close(); });`,
+  );
+  writeFileSync(join(base, 'owner.cjs'), OWNER);
+  const owner = fork('owner.cjs', { cwd: base, env });
+  const medians = await ask(owner)
+    .then(() => alternate({ title: 'Start-up', rounds, base }, contenders))
+    .finally(() => killAll([owner]));
   const rows = mapValues(medians, ({ cpu }, name) => {
     const rival = name.startsWith('nokv,') ? medians[name.replace('nokv', 'lmdb')] : undefined;
     return { 'CPU, ms': cpu, 'ratio to lmdb': rival && cpu / rival.cpu };

@@ -92,7 +92,14 @@ describe.runIf(IS_FULL)('the benchmarks', DRIVER_TIMEOUT, () => {
   it('bench:indexes measures lookups, pages and both kinds of put', async () => {
     const [rows = {}] = await tablesOf('indexes --rows 200');
     const workloads = ['lookup', 'page', 'put', 'put 64', 'plain put', 'plain put 64'];
-    expect(Object.keys(rows['NoKV'] ?? {})).toEqual([...workloads, 'tag count', 'tag page']);
+    expect(Object.keys(rows['NoKV'] ?? {})).toEqual([
+      ...workloads,
+      'get and put',
+      'modify',
+      'tag count',
+      'tag page',
+      'updated count',
+    ]);
   });
 
   it.runIf(hasLinux())(
@@ -140,5 +147,11 @@ describe.runIf(IS_FULL)('the benchmarks', DRIVER_TIMEOUT, () => {
     const [rows = {}] = await tablesOf('start-up');
     expect(rows['nokv, import']?.['ratio to lmdb']).toBeGreaterThan(0);
     expect(rows['nokv get']?.['CPU, ms']).toBeGreaterThan(0);
+    expect(rows['a joining member']?.['CPU, ms']).toBeGreaterThan(0);
+  });
+
+  it('bench:members measures an HTTP server', async () => {
+    const [rows = {}] = await tablesOf('members --engines NoKV --workloads http --seconds 1');
+    expect(rows['NoKV']?.['http']).toBeGreaterThan(0);
   });
 });

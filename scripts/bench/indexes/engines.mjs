@@ -1,6 +1,6 @@
 /**
- * The engines of bench:indexes behind one interface. The tables `indexed` and `plain` have `get`, `put` and `putAll`, which takes pairs
- * of a key and a value. `lookup` returns a row with its key and decoded value, and `page` returns a list of such rows.
+ * The engines of bench:indexes behind one interface. The tables `indexed` and `plain` have `get`, `put`, `modify` and `putAll`, which
+ * takes pairs of a key and a value. `lookup` returns a row with its key and decoded value, and `page` returns a list of such rows.
  * `openTagged` creates the table with tags, which has `putAll`, `count` and `page`.
  */
 import { join } from 'node:path';
@@ -17,6 +17,7 @@ async function openNokv({ directory, checkout }) {
   const tableOf = (collection) => ({
     get: (key) => collection.get(key),
     put: (key, value) => collection.put(key, value),
+    modify: (key, fn) => collection.modify(key, fn),
     putAll: (rows) => Promise.all(rows.map(([key, value]) => collection.put(key, value))),
   });
   return {
@@ -46,6 +47,8 @@ function taggedInSqlite(db) {
     CREATE TABLE tagged (id INTEGER PRIMARY KEY, key TEXT UNIQUE, value TEXT);
     CREATE TABLE tags (tag TEXT, joined INTEGER, id INTEGER, PRIMARY KEY (tag, joined, id)) WITHOUT ROWID`);
   const putRow = db.prepare('INSERT INTO tagged (key, value) VALUES (?, ?)');
+  const takeRow = db.prepare('DELETE FROM tagged WHERE key = ? RETURNING id, value');
+  const deleteTag = db.prepare('DELETE FROM tags WHERE tag = ? AND joined = ? AND id = ?');
   const putTag = db.prepare('INSERT INTO tags VALUES (?, ?, ?)');
   const count = db.prepare('SELECT count(*) FROM tags WHERE tag = ?').pluck();
   const where = `tag = ? AND joined >= ? ORDER BY joined LIMIT ${PAGE_ROWS}`;
@@ -55,6 +58,9 @@ function taggedInSqlite(db) {
   return {
     putAll: db.transaction((rows) => {
       for (const [key, user] of rows) {
+        const old = takeRow.get(key);
+        const { tags = [], joined } = JSON.parse(old?.value ?? '{}');
+        for (const tag of tags) deleteTag.run(tag, joined, old.id);
         const id = putRow.run(key, JSON.stringify(user)).lastInsertRowid;
         for (const tag of user.tags) putTag.run(tag, user.joined, id);
       }
@@ -80,7 +86,8 @@ function openSqlite(settings) {
   function tableOf(name, put) {
     const select = db.prepare(`SELECT value FROM ${name} WHERE key = ?`).pluck();
     const putAll = db.transaction((rows) => rows.forEach(([key, value]) => put(key, value)));
-    return { get: (key) => JSON.parse(select.get(key)), put, putAll };
+    const get = (key) => JSON.parse(select.get(key));
+    return { get, put, putAll, modify: db.transaction((key, fn) => put(key, fn(get(key)))) };
   }
   const query = (rest) => db.prepare(`SELECT key, value FROM users WHERE ${rest}`).raw();
   const byEmail = query('email = ?');

@@ -61,6 +61,21 @@ function puts(random, table, atOnce) {
   return { run, rows: groups.length * atOnce, readBack };
 }
 
+const visited = (user) => ({ ...user, visits: user.visits + 1 });
+
+/** Calls `change` with random keys of the plain table. */
+function changes(random, change) {
+  const keys = listOf(count / 10, () => keyOf(below(random, count)));
+  const run = async () => {
+    for (let i = 0; i < keys.length; i++) {
+      await change(keys[i]);
+      if ((i + 1) % ROWS_PER_TURN === 0) await nextTurn();
+    }
+  };
+  const readBack = () => keys.reduce((sum, key) => sum + db.plain.get(key).visits, 0);
+  return { run, rows: keys.length, readBack };
+}
+
 const weighTagPage = ({ tags, joined }) =>
   tagged.page(tags[0], joined).reduce((sum, row) => sum + weigh(row), 0);
 
@@ -74,9 +89,13 @@ const WORKLOADS = {
   'put 64': (random) => puts(random, db.indexed, CONCURRENT_PUTS),
   'plain put': (random) => puts(random, db.plain, 1),
   'plain put 64': (random) => puts(random, db.plain, CONCURRENT_PUTS),
+  'get and put': (random) =>
+    changes(random, (key) => db.plain.put(key, visited(db.plain.get(key)))),
+  modify: (random) => changes(random, (key) => db.plain.modify(key, visited)),
   'tag count': (random) =>
     reads(random, count / 25, 10, ({ tags }) => tagged.count(tags[0]), taggedOf),
   'tag page': (random) => reads(random, count / 25, 10, weighTagPage, taggedOf),
+  'updated count': (random) => WORKLOADS['tag count'](random),
 };
 
 /** Measures a flush, per row. The values have negative numbers, which no workload uses. */
@@ -88,10 +107,14 @@ async function measureFlush(table, round) {
   return result;
 }
 
-async function execute({ flush, loadTags, workload, round }) {
+async function execute({ flush, loadTags, updateTags, workload, round }) {
   if (loadTags) {
     await fill((tagged = await db.openTagged()), count, 0, taggedOf);
     await db.compact?.();
+    return {};
+  }
+  if (updateTags) {
+    await fill(tagged, count / 10, count, taggedOf);
     return {};
   }
   if (flush) return measureFlush(db[flush], round);

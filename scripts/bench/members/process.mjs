@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { balanceOf, ENGINES } from './engines.mjs';
+import { serve } from './http.mjs';
 
 const ROWS = 100_000;
 const HOT_KEY = 'hot';
@@ -64,6 +65,7 @@ async function open(isLoading) {
 async function execute(command) {
   if (command.open) return open(command.load);
   if (command.run) return run(WORKLOADS[command.run], command.ms);
+  if (command.serve) return { port: await serve(() => (getMany(1), db.put(randomKey(), VALUE))) };
   if (command.count) return (db.refresh(), { count: balanceOf(db.get(HOT_KEY)) });
   const { user, system } = process.cpuUsage();
   return { us: user + system };
