@@ -21,21 +21,21 @@ import { FAMILY_DEFAULT } from '../engine/key.js';
 import type { DbParts } from '../engine/parts.js';
 import type { ReadState } from '../engine/read/read-view.js';
 import { conflictOn } from '../engine/shown-key.js';
-import type { LoneAttempt } from '../engine/txn/lone-attempt.js';
 import type { Oracle } from '../engine/txn/oracle.js';
 import type { Reservation } from '../engine/txn/reservation.js';
+import type { StandIn } from '../engine/txn/run.js';
 import type { CommitOptions, Transaction, TxnPutOptions } from '../engine/txn/transaction.js';
 import type { Ticket } from '../engine/txn/wait-lines.js';
 import type { WriteQueue } from '../engine/write/write-queue.js';
 import { expiryOf, valueBytes } from '../requests/checks.js';
 import type { Key, RowEntry, Value } from '../requests/types.js';
-import { type ByteTransaction, DbTransactionView, type Place } from './transaction.js';
+import { ByteTransaction, DbTransactionView, type Place } from './transaction.js';
 
 /** Larger transactions are promoted, so the stand-in needs neither an index of its writes nor the size limits of a write set. */
 const WRITES_MAX = 32;
 const VALUE_BYTES_MAX = 64 * KIB;
 
-export class LoneTransaction implements LoneAttempt {
+export class LoneTransaction implements StandIn {
   /** Only a call with the default number of retries uses a stand-in. */
   readonly isAlwaysRetried = true;
   layer: TransactionLayer | undefined = undefined;
@@ -88,7 +88,8 @@ export class LoneTransaction implements LoneAttempt {
     unqueued.lone = undefined;
     assert(this.#queue.lastSeq === this.#lastSeq, 'lone transaction: every writer promotes it');
     const snapshot = snapshots.create(this.#queue.visibleSeq, this.#nowMs);
-    const real = this.#oracle.beginAttempt({}, this.#reservation, snapshot) as ByteTransaction;
+    const real = this.#oracle.beginAttempt({}, this.#reservation, snapshot);
+    assert(real instanceof ByteTransaction, 'lone transaction: EncodedDb begins ByteTransactions');
     real.layer = this.layer;
     real.ticket = this.ticket;
     for (const read of this.#reads) {

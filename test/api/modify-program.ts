@@ -60,7 +60,7 @@ class Program {
     this.note(id, 'is called');
     const ended = call(id).then(
       (value) => this.note(id, 'returns', value),
-      (error: Error) => this.note(id, 'fails', error.name, error.message),
+      (error: unknown) => this.note(id, 'fails', String(error)),
     );
     this.#calls.push(ended);
   }
@@ -85,7 +85,7 @@ class Program {
     const options = this.pick([{}, {}, {}, {}, { expiresAt: FAR_MS }, { retries: 0 }]);
     this.start('modify', (id) => {
       let runs = 0;
-      const write = (): void => void (runs === 1 && this.put(rows, other));
+      const write = (): void => (runs === 1 ? this.put(rows, other) : undefined);
       const fn = (row: Row): unknown => {
         this.note(id, 'gets', row, ++runs);
         const next = { n: row.n + 1, email: kind % 2 === 0 ? row.email : email };

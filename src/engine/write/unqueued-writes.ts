@@ -4,7 +4,7 @@
  */
 import { coversEarlierWrites } from '../../requests/checks.js';
 import type { WriteOptions } from '../../requests/types.js';
-import type { LoneAttempt } from '../txn/lone-attempt.js';
+import type { LoneAttempt } from '../txn/modify.js';
 import type { PlainWriter } from '../txn/remote-writer.js';
 
 /** Calls that will share a batch. A put or a delete without a condition joins them through `write`. */
