@@ -69,6 +69,8 @@ const WRITTEN_TABLES = {
   'get and put': 'plain',
   modify: 'plain',
 };
+/** The commands that precede a workload. The measurement of flushes has left different rows in the engines, so they are loaded again. */
+const PREPARATIONS = { 'get and put': { reload: true }, 'updated count': { updateTags: true } };
 /** The unmeasured rounds of each workload, which fill the caches and compile the code. */
 const WARM_ROUNDS = 5;
 const FLUSHES = 8;
@@ -128,8 +130,8 @@ async function measure(processes) {
     if (kind) flushTimes ??= await flushTimesOf(engines.filter(([name]) => name !== SQLITE));
     if (workload === TAG_WORKLOADS[0])
       for (const [, child] of engines) await ask(child, { loadTags: true });
-    if (workload === 'updated count')
-      for (const [, child] of engines) await ask(child, { updateTags: true });
+    if (workload in PREPARATIONS)
+      for (const [, child] of engines) await ask(child, PREPARATIONS[workload]);
     const times = await takeTurns(engines, workload, WARM_ROUNDS, settings.rounds);
     const timesOf = (name) =>
       times.get(name).map((us) => us + (flushTimes?.get(name)?.[kind] ?? 0));

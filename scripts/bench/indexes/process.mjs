@@ -107,16 +107,14 @@ async function measureFlush(table, round) {
   return result;
 }
 
-async function execute({ flush, loadTags, updateTags, workload, round }) {
+async function execute({ flush, loadTags, updateTags, reload, workload, round }) {
   if (loadTags) {
     await fill((tagged = await db.openTagged()), count, 0, taggedOf);
     await db.compact?.();
     return {};
   }
-  if (updateTags) {
-    await fill(tagged, count / 10, count, taggedOf);
-    return {};
-  }
+  if (updateTags) return fill(tagged, count / 10, count, taggedOf).then(() => ({}));
+  if (reload) return fill(db.plain, count).then(() => ({}));
   if (flush) return measureFlush(db[flush], round);
   const seed = 1_000_000 * Object.keys(WORKLOADS).indexOf(workload) + round;
   return measure(WORKLOADS[workload](randomOf(seed)));
