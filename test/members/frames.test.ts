@@ -47,6 +47,22 @@ it.each(['put', 'modify'])('sends two frames for a %s in each callback of a turn
   expect(versions).toEqual(versions.toSorted((a, b) => a - b));
 });
 
+it('sends one frame per turn while it stays busy, and stops waiting after a lone write', async () => {
+  const { machine, db, frames } = await start();
+  const sent = [];
+  for (const callbacks of [CALLBACKS, CALLBACKS, 1, 1]) {
+    const [before, writes] = [frames.length, [] as Promise<void>[]];
+    for (let i = 0; i < callbacks; i++) {
+      writes.push(db.put(`key${i}`, 'value'));
+      await endCallback();
+    }
+    const atOnce = frames.length - before;
+    await machine.settled(Promise.all(writes));
+    sent.push(`${atOnce} of ${frames.length - before}`);
+  }
+  expect(sent).toEqual(['1 of 2', '0 of 1', '0 of 1', '1 of 1']);
+});
+
 it('loses no update if the commits on one key wait for the end of the turn', async () => {
   const { machine, db } = await start();
   await machine.settled(db.put('hot', '0'));
