@@ -28,6 +28,8 @@ describe('members in real processes', () => {
     // The owner dies while the last of these writes are on their way.
     await member.run(`${startAdds(20)} && process.kill(${owner.child.pid}, 'SIGKILL')`);
     expect(await member.run('Promise.all(adds)')).toEqual(numbers(22, 41));
+    // The old owner may have answered all of them before it died. A sync needs the new one.
+    await member.run('db.sync()');
     expect(ownerPid(workdir)).toBe(member.child.pid);
     const changes = `Promise.all(Array.from({ length: 41 }, async () => (await watch.next()).value.value))`;
     expect(await member.run(changes)).toEqual(numbers(1, 41));
