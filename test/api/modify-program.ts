@@ -3,7 +3,7 @@
  * trace of all calls and results, each with the microtask in which it happened. It uses only the public API, so it runs on any release.
  */
 import type { Database } from '../../src/api/database.js';
-import type { Db } from '../../src/api/db.js';
+import type { ByteDb } from '../../src/api/db.js';
 
 interface Row {
   readonly n: number;
@@ -142,7 +142,7 @@ export async function traceOf(db: Database, seed: number, rounds: number): Promi
     const entries = all.map((one) => KEYS.map((name) => one.getEntry(name)));
     program.note('rows', entries, (await byNumber.page({ limit: 9 })).rows);
   }
-  const stats = (db as unknown as Db).stats();
+  const stats = (db as unknown as ByteDb).stats();
   const counters = Object.entries(stats).filter(([name]) => name.startsWith('txns_'));
   program.note('stats', counters, stats.txn.failed, stats.txn.rolled_back);
   const rows = program.pick(all);
