@@ -17,6 +17,8 @@ import {
 } from './examples.js';
 import { blocksOf, patternOf, read } from './markdown.js';
 
+const RECIPES = GUIDES.filter((page) => page.startsWith('docs/guides/recipes/'));
+
 /** The pages whose programs open './data' and must also work after `connect`. */
 const ON_BOTH_SHAPES = [
   'docs/guides/coming-from/better-sqlite3.md',
@@ -28,6 +30,7 @@ const ON_BOTH_SHAPES = [
   'docs/guides/transactions.md',
   'docs/guides/watch.md',
   'docs/reference/guarantees.md',
+  ...RECIPES,
 ].map((page): [string, string[]] => [
   page,
   programsOf(page).filter((program) => program.includes("open('./data'")),
@@ -45,6 +48,13 @@ it.each([...CLUSTER_EXAMPLES, ...ON_BOTH_SHAPES])('%s works on a cluster', async
   const topology = { cluster_id: 'small', stores: [{ store_id: 1, addr: address }] };
   writeFileSync(join(directory, 'raft_config.json'), JSON.stringify(topology));
   for (const program of programs) checkProgram(onCluster(program, address), directory);
+});
+
+it.each(RECIPES)('%s works with multiProcess', (page) => {
+  const [program = ''] = programsOf(page);
+  expect(program).toContain("open('./data')");
+  const shared = program.replace("open('./data')", "open('./data', { multiProcess: true })");
+  checkProgram(shared, newDirectory());
 });
 
 describe('the function `follow` of the watch guide', () => {
