@@ -40,10 +40,22 @@ console.log('Before the purge:', await tracker.counts());
 await tracker.purge(daysAgo(30));
 console.log('After the purge:', await tracker.counts());
 
+const titlesOf = (rows: readonly { value: { title: string } }[]) =>
+  rows.map(({ value }) => value.title).join(', ');
+
+// The live list shows the new ticket without another query.
+let hasFiled = false;
+for await (const { rows } of tracker.followTag('bug')) {
+  console.log(`The live list of open bugs: ${titlesOf(rows)}`);
+  if (hasFiled) break;
+  await file('Lost mail', 0, 'bug');
+  hasFiled = true;
+}
+
 let cursor: string | undefined;
 do {
-  const page = await tracker.tagged('bug', cursor);
-  console.log(`A page of bugs: ${page.rows.map(({ value }) => value.title).join(', ')}`);
+  const page = await tracker.openWithTag('bug', cursor);
+  console.log(`A page of open bugs: ${titlesOf(page.rows)}`);
   cursor = page.cursor;
 } while (cursor !== undefined);
 

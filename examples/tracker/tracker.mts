@@ -16,6 +16,8 @@ const Ticket = Draft.extend({
   closedAt: z.date().optional(),
 });
 
+const isOpen = (ticket: z.output<typeof Ticket>) => ticket.status === 'open';
+
 /** A session ends after this time without a request. */
 const SESSION_MS = 30 * 60_000;
 
@@ -79,9 +81,13 @@ export async function openTracker(db: Database) {
     close: (id: UUID, closedAt = new Date()) =>
       tickets.modify(id, (ticket) => ({ ...ticket, status: 'closed', closedAt })),
 
-    /** Returns a page of the tickets with a tag, newest first. */
-    tagged: (tag: string, cursor?: string) =>
-      byTag.page({ prefix: [tag], reverse: true, limit: 3, cursor }),
+    /** Returns a page of the open tickets with a tag, newest first. */
+    openWithTag: (tag: string, cursor?: string) =>
+      byTag.find({ prefix: [tag], filter: isOpen, reverse: true, limit: 3, cursor }),
+
+    /** Yields the first of those pages, and then each new state of it. */
+    followTag: (tag: string) =>
+      byTag.live({ prefix: [tag], filter: isOpen, reverse: true, limit: 3 }),
 
     /** Counts the tickets in one snapshot. */
     counts: () =>
