@@ -2,6 +2,7 @@
  * Measures a defined collection with a unique and a compound index, beside better-sqlite3 with the same indexes. Needs a build.
  *
  *   npm run bench:indexes -- --better-sqlite3 ../other/node_modules/better-sqlite3
+ *   npm run bench:indexes -- --lists
  *   npm run bench:indexes -- --cluster
  *
  * The rows are users of about 170 bytes of JSON, with the indexes (email) and (address.city, joined). SQLite has these fields in columns
@@ -30,6 +31,16 @@
  *   --rounds N              default 7, and 3 with --cluster
  *   --json                  prints the table as one line of JSON
  *
+ * With --lists, it measures `find` instead, on an index of the city alone, in which a fifth of the rows are ties. "By key" reads the
+ * collection itself. The last column divides NoKV's time by that of the reference in brackets. SQLite filters in SQL, on a column.
+ *
+ *   page, find       the first 20 rows of a city, or 20 rows from a random key, without a filter (page)
+ *   late find        the last 20 rows of a city, from a cursor (find)
+ *   find 1 in 20     20 rows of a city that meet a filter, which one row in 20 does
+ *   scan, find       per row: all rows of a city, or all rows, with a filter that none meets (scan)
+ *   async scan       like scan, but with `for await`, which yields to the event loop as `find` does
+ *   count            per row: the rows of a city that meet the filter of one in 20 (scan)
+ *
  * With --cluster, it measures puts per second on three local stores instead, with and without the indexes, and counts the calls that
  * fail. 64 writers share one client or four. Each writer has 10 keys of its own, or all compete for 100 hot keys. With --baseline, the
  * two builds take turns, each with its own cluster and clients. The ratios are those of puts per second, so this build is faster above 1.
@@ -45,6 +56,7 @@ import { ROOT } from '../lib/nokv.mjs';
 import { inTemporaryDirectory, median, printTable } from '../lib/rounds.mjs';
 import { flagsOf, integerOf, orUsage } from '../lib/usage.mjs';
 import { mustBeBuilt } from '../lib/ycsb.mjs';
+import { measureLists } from './indexes/lists.mjs';
 
 const WORKLOADS = ['lookup', 'page', 'put', 'put 64', 'plain put', 'plain put 64'];
 const TAG_WORKLOADS = ['tag count', 'tag page'];
@@ -59,6 +71,7 @@ const flags = flagsOf(import.meta.url, {
   baseline: { type: 'string' },
   rows: { type: 'string', default: '20000' },
   rounds: { type: 'string' },
+  lists: { type: 'boolean', default: false },
   cluster: { type: 'boolean', default: false },
   regions: { type: 'string', default: '4' },
   seconds: { type: 'string', default: '2' },
@@ -68,12 +81,15 @@ const flags = flagsOf(import.meta.url, {
 const settings = orUsage(import.meta.url, () => {
   if (flags.cluster && flags[SQLITE] !== undefined)
     throw new RangeError('--better-sqlite3 does not apply to --cluster');
+  if (flags.lists && (flags.cluster || flags.baseline !== undefined))
+    throw new RangeError('--lists takes neither --cluster nor --baseline');
   if (!['1', '4'].includes(flags.regions)) throw new RangeError('--regions must be 1 or 4');
   mustBeBuilt(ROOT);
   if (flags.baseline !== undefined) mustBeBuilt(resolve(flags.baseline));
   return {
     count: integerOf(flags, 'rows', 200, 10_000_000),
     rounds: integerOf({ rounds: flags.cluster ? '3' : '7', ...flags }, 'rounds', 1, 1000),
+    lists: flags.lists,
     regions: Number(flags.regions),
     seconds: integerOf(flags, 'seconds', 1, 3600),
     port: flags.port === undefined ? undefined : integerOf(flags, 'port', 1024, 65_000),
@@ -139,7 +155,10 @@ async function compare(base) {
       await ask(processes.get(engine));
     }
     const title = `${settings.count} users: microseconds of CPU per call`;
-    printTable(title, await measure(processes), flags.json);
+    const table = flags.lists
+      ? measureLists(processes, WARM_ROUNDS, settings.rounds)
+      : measure(processes);
+    printTable(title, await table, flags.json);
   } finally {
     await killAll([...processes.values()]);
   }

@@ -95,6 +95,19 @@ describe.runIf(IS_FULL)('the benchmarks', DRIVER_TIMEOUT, () => {
     expect(Object.keys(rows['NoKV'] ?? {})).toEqual([...workloads, 'tag count', 'tag page']);
   });
 
+  it('bench:indexes --lists compares find with page and scan', async () => {
+    const [rows = {}] = await tablesOf('indexes --lists --rows 200');
+    const compared = Object.keys(rows).filter((name) => rows[name]?.['NoKV / reference']);
+    expect(compared).toEqual([
+      'find',
+      'find by key',
+      'late find',
+      'find, per row',
+      'count, per row',
+      'find by key, per row',
+    ]);
+  });
+
   it.runIf(hasLinux())(
     'bench:dead-rows reads the same rows in every engine and workload',
     async () => {

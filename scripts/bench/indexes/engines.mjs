@@ -6,6 +6,7 @@
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { MIB, sqliteAt } from '../app-reads/engines.mjs';
+import { listsInNokv, listsInSqlite } from './lists.mjs';
 import { collectionsOf, ENCODINGS, PAGE_ROWS } from './users.mjs';
 
 const CACHE_MIB = 64;
@@ -33,6 +34,7 @@ async function openNokv({ directory, checkout }) {
         page: (tag, from) => byTag.page({ gte: [tag, from], lte: [tag], limit: PAGE_ROWS }).rows,
       };
     },
+    openLists: () => listsInNokv(db),
     flush: () => db.flush(),
     settle: () => db.settle(),
     compact: () => db.compact(),
@@ -93,6 +95,7 @@ function openSqlite(settings) {
     lookup: (email) => rowOf(byEmail.get(email)),
     page: (city, from) => byCity.all(city, from).map(rowOf),
     openTagged: () => taggedInSqlite(db),
+    openLists: () => listsInSqlite(db),
   };
 }
 

@@ -3,6 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { measure } from '../../lib/children.mjs';
 import { below, randomOf } from '../app-reads/data-sets.mjs';
 import { ENGINES } from './engines.mjs';
+import { roundsOf } from './lists.mjs';
 import { keyOf, taggedOf, userOf } from './users.mjs';
 
 const CONCURRENT_PUTS = 64;
@@ -99,8 +100,24 @@ async function execute({ flush, loadTags, workload, round }) {
   return measure(WORKLOADS[workload](randomOf(seed)));
 }
 
-await fill(db.indexed, count);
-await fill(db.plain, count);
-await db.compact?.();
-process.on('message', async (command) => process.send(await execute(command)));
+/** Loads the table of `--lists`, and returns the function that executes its commands. */
+async function loadLists() {
+  const lists = await db.openLists();
+  await fill(lists, count);
+  await db.compact?.();
+  const roundOf = await roundsOf(lists, count);
+  // All engines get the same commands, so they draw the same keys.
+  const random = randomOf(1);
+  return ({ workload }) => measure(roundOf(workload, random));
+}
+
+async function loadUsers() {
+  await fill(db.indexed, count);
+  await fill(db.plain, count);
+  await db.compact?.();
+  return execute;
+}
+
+const respond = await (settings.lists ? loadLists() : loadUsers());
+process.on('message', async (command) => process.send(await respond(command)));
 process.send({});

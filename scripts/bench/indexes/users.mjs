@@ -4,7 +4,7 @@ import { below, randomOf } from '../app-reads/data-sets.mjs';
 export const ENCODINGS = { keyEncoding: 'utf8', valueEncoding: 'json' };
 export const PAGE_ROWS = 20;
 const TAGS = 150;
-const CITIES = ['London', 'Paris', 'Zürich', 'Lagos', 'Lima'];
+export const CITIES = ['London', 'Paris', 'Zürich', 'Lagos', 'Lima'];
 
 /** The strings are flat, as if they came from a request. */
 const flat = (value) => JSON.parse(JSON.stringify(value));
