@@ -85,10 +85,10 @@ export class FollowedList {
     );
   }
 
+  /** This does not advance the list's version. If a row has come and gone, a running read may still show it afterwards. */
   expectNewest(): void {
     if (this.#failure !== undefined) throw this.#failure as Error;
     expect(this.#shown && plain(this.#shown), `${this.#name} is stale`).toEqual(this.#newest);
-    this.#version = this.#history.length - 1;
   }
 
   async end(): Promise<void> {

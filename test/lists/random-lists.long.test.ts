@@ -42,6 +42,7 @@ const STEPS = 40;
 const LISTS = 12;
 /** The simulated time in which a list must catch up. It covers a failover. */
 const CATCH_UP_MS = 30_000;
+const OUTAGE_MS = 12_000;
 
 interface Result {
   readonly rows: Row[];
@@ -110,7 +111,15 @@ class Run {
     this.#reader = await handlesOf(this.#form.db, this.#kind, this.#encodings);
     this.#other = await handlesOf(this.#form.other, this.#kind, this.#encodings);
     await this.refill();
-    const rare = ['failOver', 'expire', 'expire', 'clear', 'rebuild', 'failOver'] as const;
+    const rare = [
+      'failOver',
+      'expire',
+      'outage',
+      'clear',
+      'rebuild',
+      'expire',
+      'failOver',
+    ] as const;
     for (let step = 0; step < steps; step++) {
       while (this.#lists.length < LISTS) this.#follow();
       // The rare steps take turns, so that every seed has each of them.
@@ -160,6 +169,8 @@ class Run {
 
   /** Nothing is written meanwhile, so a list that has missed a change stays stale. */
   async #catchUp(): Promise<void> {
+    // A list can equal the newest version by chance while it still reads an older one.
+    await this.#form.advance(20);
     for (let ms = 5; ms < CATCH_UP_MS && !this.#lists.every((list) => list.isDone); ms *= 2)
       await this.#form.advance(ms);
     for (const list of this.#lists) list.expectNewest();
@@ -293,6 +304,18 @@ class Run {
       form.other = await form.join();
       this.#other = await handlesOf(form.other, this.#kind, this.#encodings);
     }
+  }
+
+  /** All stores are down for longer than the timeout of a read, and the lists that open meanwhile must wait for them. */
+  async outage(): Promise<void> {
+    const form = this.#form;
+    await this.writes();
+    if (!(form instanceof ClusterForm)) return;
+    for (const id of form.world.storeIds) form.world.kill(id);
+    await this.#end(0);
+    this.#follow();
+    await form.advance(OUTAGE_MS);
+    await form.startNodes();
   }
 
   async read(): Promise<void> {
