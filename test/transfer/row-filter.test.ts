@@ -212,3 +212,25 @@ it('compares a number with text that spells a number, but only in Redis keys', (
     [Buffer.from('100'), Buffer.from('9'), ['a', '19']].map((value) => large?.('key', value)),
   ).toEqual([true, false, true]);
 });
+
+it.each([NaN, Infinity, -Infinity])(
+  'finds %d as JavaScript writes it, and still finds that text',
+  (number) => {
+    const values = [number, String(number), 1, '1', null];
+    for (const hasNumbersAsText of [false, true]) {
+      const found = (condition: string) =>
+        values.filter((x) => rowFilter([condition], '', { hasNumbersAsText })!('', { x }));
+      expect(found(`x=${number}`)).toEqual([number, String(number)]);
+      expect(found(`x!=${number}`)).toEqual([1, '1', null]);
+      expect(found(`x="${number}"`)).toEqual([String(number)]);
+    }
+  },
+);
+
+it('finds a date outside the years 0 to 9999 as the data browser shows it', () => {
+  const values = [new Date(8.64e15), new Date(-1e14), new Date(0), '+123456-78-90'];
+  const found = (condition: string) => values.filter((x) => rowFilter([condition])!('', { x }));
+  expect(found('x=+275760-09-13 00:00:00Z')).toEqual([values[0]]);
+  expect(found('x=-001199-02-15T14:13:20.000Z')).toEqual([values[1]]);
+  expect(found('x=+123456-78-90')).toEqual([values[3]]);
+});

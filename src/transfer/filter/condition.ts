@@ -29,6 +29,8 @@ const BARE_NAME = /^[^.=!<>~"'[\]]*/;
 const COMPARISON = /^(?:!=|<=|>=|[=<>~])/;
 const JSON_SCALAR = /^(?:true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?)$/;
 const LIKE_A_TIME = /^\d{4}-\d\d?-\d\d?(?:[T ]\d[\d:.]*(?:Z|[+-][\d:]+)?)?$/;
+/** The start of a date outside the years 0 to 9999. A phone number can begin like that, so an invalid date is text. */
+const EXPANDED_YEAR = /^[+-]\d{6}-/;
 /** The number of characters of a condition that an error shows. */
 const SHOWN_LENGTH = 80;
 
@@ -94,14 +96,18 @@ function parseOperand(source: string, value: string): Operand {
   }
   if (/^["{[]/.test(value) || JSON_SCALAR.test(value))
     return operandOf(source, parseValue(source, value));
-  // The data browser shows a bigint as JavaScript writes it.
+  // The data browser shows a bigint, NaN and the infinities as JavaScript writes them. Each of these also finds that text.
   if (/^-?\d+n$/.test(value))
     return { ...operandOf(source, value), bigint: BigInt(value.slice(0, -1)) };
-  if (!LIKE_A_TIME.test(value)) return operandOf(source, value);
+  if (/^(?:NaN|-?Infinity)$/.test(value))
+    return { ...operandOf(source, value), number: Number(value) };
+  const isLikeATime = LIKE_A_TIME.test(value);
+  if (!isLikeATime && !EXPANDED_YEAR.test(value)) return operandOf(source, value);
   try {
     const time = parseTaggedJson(JSON.stringify({ $date: value.replace(' ', 'T') }));
     return { ...operandOf(source, value), ...operandOf(source, time), isDay: !value.includes(':') };
   } catch {
+    if (!isLikeATime) return operandOf(source, value);
     throw invalid(
       source,
       'its value is neither a day nor a time with a zone',
