@@ -121,3 +121,20 @@ it('takes days and times as the bounds of an index on JSON rows', async () => {
   });
   expect((await ui.page(query)).rows.map(({ key }) => key)).toEqual(['e2', 'e3']);
 });
+
+it('finds an indexed text whose line breaks the table shows as arrows', async () => {
+  const { rows, keysOf } = await start();
+  await rows.index('byField', { fields: ['field'] });
+  const fields = { unix: 'a\nb', windows: 'c\r\nd', arrow: 'e↵f', other: 'e\nf' };
+  for (const [key, field] of Object.entries(fields)) await rows.put(key, { field });
+  expect(await keysOf({ index: 'byField', values: ['a↵b'] })).toEqual(['unix']);
+  expect(await keysOf({ index: 'byField', values: ['c↵d'] })).toEqual(['windows']);
+  expect(await keysOf({ index: 'byField', values: ['e↵f'] })).toEqual(['arrow']);
+});
+
+it('does not find every row with a 5 in a search for 5n', async () => {
+  const { rows, keysOf } = await start();
+  const fields = { bigint: 5n, longer: -15n, number: 5, other: 51n, text: '45nm', word: 'at 5' };
+  for (const [key, field] of Object.entries(fields)) await rows.put(key, { field });
+  expect(await keysOf({ text: '5n' })).toEqual(['bigint', 'longer', 'text']);
+});

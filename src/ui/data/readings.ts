@@ -53,6 +53,11 @@ export function readingsOf(text: string): Reading[] {
   return readings.filter((one): one is Reading => one !== false && valueOf(one.json) !== undefined);
 }
 
+/** Returns the texts with line breaks that the table shows as this text. */
+export function withLineBreaks(text: string): string[] {
+  return text.includes('↵') ? ['\n', '\r\n'].map((end) => text.replaceAll('↵', end)) : [];
+}
+
 /** Tests whether the stored keys or index entries contain certain values. */
 export interface Probe {
   hasValue(json: string): Promise<boolean>;
@@ -66,8 +71,12 @@ export interface Probe {
  */
 export async function storedReading(text: string, probe: Probe): Promise<string> {
   const readings = readingsOf(text);
-  if (readings.length === 1 && readings[0]?.type === TEXTS) return readings[0].json;
-  for (const { json } of readings) if (await probe.hasValue(json)) return json;
+  const exact = [
+    ...readings.map(({ json }) => json),
+    ...withLineBreaks(text).map((form) => JSON.stringify(form)),
+  ];
+  if (exact.length === 1 && readings[0]?.type === TEXTS) return readings[0].json;
+  for (const json of exact) if (await probe.hasValue(json)) return json;
   for (const { json, type } of readings)
     if (type !== undefined && (await probe.hasBetween(type.from, type.to))) return json;
   // A number that a double cannot hold, such as the start 1234e567 of a UUID, is valid only as text.

@@ -4,7 +4,7 @@ import { unescapeText } from '../../base/text/escaped-text.js';
 import { timeText } from '../../base/text/time-text.js';
 import { type RowFilter, rowFilter } from '../../transfer/filter/row-filter.js';
 import { isContainer } from '../../transfer/filter/text-search.js';
-import { parseShownTime } from './readings.js';
+import { parseShownTime, withLineBreaks } from './readings.js';
 import { plainValue } from './value-text.js';
 
 type Test = (value: unknown) => boolean;
@@ -24,9 +24,10 @@ export function shownTextFilter(text: string): RowFilter {
   };
 }
 
-/** Returns a test for the values that the search of the commands leaves out: constants, and bytes in hexadecimal. */
+/** Returns a test for the values that the search of the commands leaves out: constants, bigints with their n, and bytes in hexadecimal. */
 function leafTestOf(text: string): Test | undefined {
   if (/^(?:true|false|null|undefined)$/.test(text)) return (leaf) => String(leaf) === text;
+  if (/^-?\d+n$/.test(text)) return (leaf) => typeof leaf === 'bigint' && `${leaf}n`.endsWith(text);
   const hex = /^((?:[0-9a-f]{2} )+[0-9a-f]{2})(?: …)?$/.exec(text)?.[1];
   if (hex === undefined) return undefined;
   const bytes = Buffer.from(hex.replaceAll(' ', ''), 'hex');
@@ -62,9 +63,7 @@ function storedFormsOf(text: string): string[] {
   const inner = text.replace(/^"(.+)"$/s, '$1').replace(/(?<=.)…$/s, '');
   return [
     timeMs === undefined ? text.replace(/(\d\d-\d\d) (?=\d)/, '$1T') : timeText(timeMs),
-    text.replace(/^(-?\d+)n$/, '$1'),
     inner,
-    inner.replaceAll('↵', '\n'),
-    inner.replaceAll('↵', '\r\n'),
+    ...withLineBreaks(inner),
   ];
 }
