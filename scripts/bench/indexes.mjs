@@ -2,6 +2,7 @@
  * Measures a defined collection with a unique and a compound index, beside better-sqlite3 with the same indexes. Needs a build.
  *
  *   npm run bench:indexes -- --better-sqlite3 ../other/node_modules/better-sqlite3
+ *   npm run bench:indexes -- --lists
  *   npm run bench:indexes -- --cluster
  *
  * The rows are users of about 170 bytes of JSON, with the indexes (email) and (address.city, joined). SQLite has these fields in columns
@@ -18,10 +19,13 @@
  *   put 64         64 calls are awaited together; SQLite runs them in one transaction
  *   plain put      like put, into a plain collection or a table without indexes
  *   plain put 64   like put 64, without indexes
+ *   get and put    changes a field of a row in the plain collection; SQLite runs two statements
+ *   modify         does the same with `modify`; SQLite runs the two statements in a transaction
  *   tag count      the number of rows with a tag, which is about a fiftieth of all
  *   tag page       20 rows with a tag, from a random date
+ *   updated count  like tag count, after a tenth of the rows have got other tags, and before a compaction
  *
- * The last two read another collection, whose rows have up to three of 150 tags, and an index on each tag and the date. SQLite has a table
+ * The last three read another collection, whose rows have up to three of 150 tags, and an index on each tag and the date. SQLite has a table
  * of tags, which a page joins with the rows.
  *
  *   --baseline PATH         another built checkout of NoKV, which then takes part too, except in the workloads with tags
@@ -29,6 +33,16 @@
  *   --rows N                default 20000
  *   --rounds N              default 7, and 3 with --cluster
  *   --json                  prints the table as one line of JSON
+ *
+ * With --lists, it measures `find` instead, on an index of the city alone, in which a fifth of the rows are ties. "By key" reads the
+ * collection itself. The last column divides NoKV's time by that of the reference in brackets. SQLite filters in SQL, on a column.
+ *
+ *   page, find       the first 20 rows of a city, or 20 rows from a random key, without a filter (page)
+ *   late find        the last 20 rows of a city, from a cursor (find)
+ *   find 1 in 20     20 rows of a city that meet a filter, which one row in 20 does
+ *   scan, find       per row: all rows of a city, or all rows, with a filter that none meets (scan)
+ *   async scan       like scan, but with `for await`, which yields to the event loop as `find` does
+ *   count            per row: the rows of a city that meet the filter of one in 20 (scan)
  *
  * With --cluster, it measures puts per second on three local stores instead, with and without the indexes, and counts the calls that
  * fail. 64 writers share one client or four. Each writer has 10 keys of its own, or all compete for 100 hot keys. With --baseline, the
@@ -45,9 +59,30 @@ import { ROOT } from '../lib/nokv.mjs';
 import { inTemporaryDirectory, median, printTable } from '../lib/rounds.mjs';
 import { flagsOf, integerOf, orUsage } from '../lib/usage.mjs';
 import { mustBeBuilt } from '../lib/ycsb.mjs';
+import { measureLists } from './indexes/lists.mjs';
 
-const WORKLOADS = ['lookup', 'page', 'put', 'put 64', 'plain put', 'plain put 64'];
-const TAG_WORKLOADS = ['tag count', 'tag page'];
+const WORKLOADS = [
+  'lookup',
+  'page',
+  'put',
+  'put 64',
+  'plain put',
+  'plain put 64',
+  'get and put',
+  'modify',
+];
+const TAG_WORKLOADS = ['tag count', 'tag page', 'updated count'];
+/** The table that each workload writes to. */
+const WRITTEN_TABLES = {
+  put: 'indexed',
+  'put 64': 'indexed',
+  'plain put': 'plain',
+  'plain put 64': 'plain',
+  'get and put': 'plain',
+  modify: 'plain',
+};
+/** The commands that precede a workload. The measurement of flushes has left different rows in the engines, so they are loaded again. */
+const PREPARATIONS = { 'get and put': { reload: true }, 'updated count': { updateTags: true } };
 /** The unmeasured rounds of each workload, which fill the caches and compile the code. */
 const WARM_ROUNDS = 5;
 const FLUSHES = 8;
@@ -59,6 +94,7 @@ const flags = flagsOf(import.meta.url, {
   baseline: { type: 'string' },
   rows: { type: 'string', default: '20000' },
   rounds: { type: 'string' },
+  lists: { type: 'boolean', default: false },
   cluster: { type: 'boolean', default: false },
   regions: { type: 'string', default: '4' },
   seconds: { type: 'string', default: '2' },
@@ -68,12 +104,15 @@ const flags = flagsOf(import.meta.url, {
 const settings = orUsage(import.meta.url, () => {
   if (flags.cluster && flags[SQLITE] !== undefined)
     throw new RangeError('--better-sqlite3 does not apply to --cluster');
+  if (flags.lists && (flags.cluster || flags.baseline !== undefined))
+    throw new RangeError('--lists takes neither --cluster nor --baseline');
   if (!['1', '4'].includes(flags.regions)) throw new RangeError('--regions must be 1 or 4');
   mustBeBuilt(ROOT);
   if (flags.baseline !== undefined) mustBeBuilt(resolve(flags.baseline));
   return {
     count: integerOf(flags, 'rows', 200, 10_000_000),
     rounds: integerOf({ rounds: flags.cluster ? '3' : '7', ...flags }, 'rounds', 1, 1000),
+    lists: flags.lists,
     regions: Number(flags.regions),
     seconds: integerOf(flags, 'seconds', 1, 3600),
     port: flags.port === undefined ? undefined : integerOf(flags, 'port', 1024, 65_000),
@@ -103,10 +142,12 @@ async function measure(processes) {
     const engines = [...processes].filter(
       ([name]) => name !== BASELINE || WORKLOADS.includes(workload),
     );
-    const kind = workload.includes('put') && (workload.startsWith('plain') ? 'plain' : 'indexed');
+    const kind = WRITTEN_TABLES[workload];
     if (kind) flushTimes ??= await flushTimesOf(engines.filter(([name]) => name !== SQLITE));
     if (workload === TAG_WORKLOADS[0])
       for (const [, child] of engines) await ask(child, { loadTags: true });
+    if (workload in PREPARATIONS)
+      for (const [, child] of engines) await ask(child, PREPARATIONS[workload]);
     const times = await takeTurns(engines, workload, WARM_ROUNDS, settings.rounds);
     const timesOf = (name) =>
       times.get(name).map((us) => us + (flushTimes?.get(name)?.[kind] ?? 0));
@@ -139,7 +180,10 @@ async function compare(base) {
       await ask(processes.get(engine));
     }
     const title = `${settings.count} users: microseconds of CPU per call`;
-    printTable(title, await measure(processes), flags.json);
+    const table = flags.lists
+      ? measureLists(processes, WARM_ROUNDS, settings.rounds)
+      : measure(processes);
+    printTable(title, await table, flags.json);
   } finally {
     await killAll([...processes.values()]);
   }

@@ -76,9 +76,10 @@ describe.runIf(IS_FULL)('the benchmarks', DRIVER_TIMEOUT, () => {
   });
 
   it('bench:app-reads reads and writes the same rows in NoKV and lmdb', async () => {
-    const engines = ['--engines', 'NoKV json,lmdb json'];
+    const engines = ['--engines', 'NoKV json,NoKV json cached,lmdb json'];
     const [rows = {}] = await tablesOf('app-reads --data orders --cache-mb 1', ...engines);
     const workloads = ['hot', 'uniform', 'page', 'scan', 'put', 'batch'];
+    expect(Object.keys(rows['lmdb / NoKV json cached'] ?? {})).toEqual(workloads);
     expect(Object.keys(rows['lmdb / NoKV json'] ?? {})).toEqual(workloads);
   });
 
@@ -92,7 +93,27 @@ describe.runIf(IS_FULL)('the benchmarks', DRIVER_TIMEOUT, () => {
   it('bench:indexes measures lookups, pages and both kinds of put', async () => {
     const [rows = {}] = await tablesOf('indexes --rows 200');
     const workloads = ['lookup', 'page', 'put', 'put 64', 'plain put', 'plain put 64'];
-    expect(Object.keys(rows['NoKV'] ?? {})).toEqual([...workloads, 'tag count', 'tag page']);
+    expect(Object.keys(rows['NoKV'] ?? {})).toEqual([
+      ...workloads,
+      'get and put',
+      'modify',
+      'tag count',
+      'tag page',
+      'updated count',
+    ]);
+  });
+
+  it('bench:indexes --lists compares find with page and scan', async () => {
+    const [rows = {}] = await tablesOf('indexes --lists --rows 200');
+    const compared = Object.keys(rows).filter((name) => rows[name]?.['NoKV / reference']);
+    expect(compared).toEqual([
+      'find',
+      'find by key',
+      'late find',
+      'find, per row',
+      'count, per row',
+      'find by key, per row',
+    ]);
   });
 
   it.runIf(hasLinux())(
@@ -140,5 +161,11 @@ describe.runIf(IS_FULL)('the benchmarks', DRIVER_TIMEOUT, () => {
     const [rows = {}] = await tablesOf('start-up');
     expect(rows['nokv, import']?.['ratio to lmdb']).toBeGreaterThan(0);
     expect(rows['nokv get']?.['CPU, ms']).toBeGreaterThan(0);
+    expect(rows['a joining member']?.['CPU, ms']).toBeGreaterThan(0);
+  });
+
+  it('bench:members measures an HTTP server', async () => {
+    const [rows = {}] = await tablesOf('members --engines NoKV --workloads http --seconds 1');
+    expect(rows['NoKV']?.['http']).toBeGreaterThan(0);
   });
 });

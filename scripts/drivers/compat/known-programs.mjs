@@ -117,7 +117,7 @@ export const WRITTEN_PROGRAMS = {
     'modify with an encoding': `(x: nokv.Db) => x.modify('a', (text) => text.trim(), { valueEncoding: 'utf8' })`,
     // These programs have no `modify` in their transactions, or convert between the types that have gained it.
     'a whole fake of a transaction':
-      `(x: Pick<nokv.DatabaseTransaction, Exclude<keyof nokv.DatabaseTransaction, 'modify'>>): ` +
+      `(x: Pick<nokv.DatabaseTransaction, Exclude<keyof nokv.DatabaseTransaction, 'modify' | 'find'>>): ` +
       `Pick<nokv.DatabaseRows, 'begin' | 'transaction'> => ({ begin: () => x, transaction: async (fn) => fn(x) })`,
     'a wrapper of defined transactions':
       `(x: ${TAGGED}, wrap: (view: ${TAGGED_VIEW}) => typeof view): Pick<typeof x, 'begin' | 'transaction'> => ` +
@@ -152,7 +152,7 @@ export const WRITTEN_PROGRAMS = {
 
 const BEFORE_0_5 = ['0.3', '0.4'];
 
-/** A break is accepted only if another release conflicts with the program. docs/operations/upgrading.md lists the fixes for users. */
+/** A break is accepted only if another release conflicts with the program. docs/reference/compatibility.md lists the fixes. */
 export const ACCEPTED_BREAKS = [
   // Conflicts with 'compression may be auto' beside 'Compression has two members'.
   { releases: BEFORE_0_5, names: /^read \w+\.(Level)?(Open)?Options\.compression$/ },
