@@ -121,3 +121,18 @@ it('takes days and times as the bounds of an index on JSON rows', async () => {
   });
   expect((await ui.page(query)).rows.map(({ key }) => key)).toEqual(['e2', 'e3']);
 });
+
+it.each([
+  ['2026-01-01 HH:00:00Z', '2026-01-01 11:00:00Z', '2026-01-01T15:00:00+01:00'],
+  ['2026-01-01 HH:00:00+00', '2026-01-01 12:00:00Z', '2026-01-01 14:00:00Z'],
+  ['2026-01-01THH:00:00+00:00', '2026-01-01 12:00:00Z', '2026-01-01 14:00:00Z'],
+  ['2026-01-01THH:00:00+02:00', '2026-01-01T11:00:00+02:00', '2026-01-01T13:00:00+02:00'],
+])('compares the bounds of an index with JSON times of the form %s', async (form, from, below) => {
+  const { db, ui } = await start();
+  const events = await db.define<string, object>('events', { valueEncoding: 'json' });
+  await events.index('byTime', { fields: ['log.at'] });
+  for (const hour of ['10', '12', '14'])
+    await events.put(`h${hour}`, { log: { at: form.replace('HH', hour) } });
+  const { rows } = await ui.page(queryOf(['events'], { index: 'byTime', from, below }));
+  expect(rows.map(({ key }) => key)).toEqual(['h12']);
+});
