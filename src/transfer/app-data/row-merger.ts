@@ -85,7 +85,11 @@ export class RowMerger {
   /** True if a merge of `given` would change nothing. */
   includes(stored: Uint8Array, given: Uint8Array): boolean {
     const merged = this.merge(stored, given);
-    return !(merged instanceof NokvError) && merged.changes.every(({ isSame }) => isSame);
+    if (merged instanceof NokvError) return false;
+    // A deep merge can write one field twice, as a member of an object and by its path. Only the result counts then.
+    return (
+      merged.changes.every(({ isSame }) => isSame) || compareArrays(merged.value, stored) === 0
+    );
   }
 
   #rootOf(bytes: Uint8Array, what: string): Node {
@@ -149,12 +153,14 @@ export class RowMerger {
   ): void {
     const [fields, field] = [this.#fieldsOf(parent), path.at(-1) as string];
     const old = fields.get(field);
-    if (
-      this.#rules.isDeep === true &&
-      old !== undefined &&
-      isPlainObject(old.value) &&
-      isPlainObject(given.value)
-    ) {
+    const isDescending = this.#rules.isDeep === true && isPlainObject(given.value);
+    // A filter reads a map like an object, so the user expects its other entries to stay.
+    if (isDescending && old?.value instanceof Map)
+      throw refusal(
+        `${shown(path.join('.'))} is a map, and an object would replace all its entries`,
+        'Give the whole map, as in {"$map":[["a",1]]}',
+      );
+    if (isDescending && old !== undefined && isPlainObject(old.value)) {
       if (path.length >= MERGE_DEPTH_MAX) throw refusal(TOO_DEEP);
       for (const [name, node] of this.#fieldsOf(given))
         this.#write(old, [...path, name], node, undefined, changes);

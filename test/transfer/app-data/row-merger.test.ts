@@ -110,6 +110,8 @@ it.each<[string, object | undefined, object, object]>([
   ],
   ['paths in a new row', undefined, { 'a.b': 1, 'a.c': 2 }, { a: { b: 1, c: 2 } }],
   ['an object and a path into it', {}, { a: { b: 1 }, 'a.c': 2 }, { a: { b: 1, c: 2 } }],
+  ['a field that is given twice', {}, { a: { b: 1 }, 'a.b': 2 }, { a: { b: 2 } }],
+  ['null and a path into it', {}, { a: null, 'a.b': 2 }, { a: { b: 2 } }],
   [
     'a field with dots in its name',
     { a: { b: 1 }, 'a.b': 2 },
@@ -162,6 +164,9 @@ it('a deep merge refuses what would lose data, and excessive depth', () => {
     (deepMsgpack.merged(stored, packed(given)) as NokvError).message;
   for (const a of ['text', 0, [1], new Date(0), new Map()])
     expect(reasonOf(packed({ a }), { 'a.0': 1 })).toContain('"a", which is not an object');
+  expect(reasonOf(packed({ a: { b: new Map([['c', 1]]) } }), { a: { b: { d: 2 } } })).toContain(
+    '"a.b" is a map',
+  );
   // The field a is a record of msgpackr instead of a map.
   expect(reasonOf(Buffer.from('81a161d4724091a17801', 'hex'), { a: { y: 1 } })).toContain(
     'would change',
