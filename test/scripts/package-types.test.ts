@@ -1,6 +1,11 @@
 /** The build keeps the paths below `nokv/internal-types` from changing unnoticed. */
 import { expect, it } from 'vitest';
-import { pathProblems } from '../../scripts/build/types.mjs';
+
+const { pathProblems } = (await import(
+  new URL('../../scripts/build/types.mjs', import.meta.url).href
+)) as {
+  pathProblems: (paths: string[], listText: string) => string[];
+};
 
 it('accepts exactly the listed paths, whatever the line ends of the list are', () => {
   expect(pathProblems(['api/db', 'index'], 'index\r\napi/db\r\n')).toEqual([]);
