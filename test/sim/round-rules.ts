@@ -156,7 +156,7 @@ export const ROUND_RULES: readonly KnownBug[] = [
     ['regions.ts', 'Math.max(commit, region.applied, log.offset)', 'Math.max(commit, log.offset)'],
     ['store-runs'],
   ),
-  without('a store takes the commitTs from the prewrites instead of from PD', 'cluster', [
+  without('a store takes the commitTs from the prewrites instead of from PD', 'rounds', [
     'txn/commit.ts',
     'call.step, commitTs };',
     'call.step, commitTs: commitTs && call.commitTs + 1 };',

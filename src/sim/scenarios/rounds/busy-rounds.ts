@@ -5,12 +5,10 @@ import { FAMILY_DEFAULT } from '../../../engine/key.js';
 import type { Result } from '../../../rpc/messages/calls.js';
 import type { BulkCall } from '../../../rpc/messages/ingest.js';
 import { Violation, violationOf } from '../../violation.js';
-import { type Check, type Context, PROMPT_MS, within } from './check.js';
+import { type Check, type Context, PROMPT_MS, textOf, within } from './check.js';
 
 const family = FAMILY_DEFAULT;
 const SPLIT_PUTS = 200;
-
-const textOf = (value: Uint8Array | undefined): string => Buffer.from(value ?? []).toString();
 
 /** The transaction first reads in another region, so the leader that takes the write does not know its startTs. */
 const writeAfterStartTs: Check = ({ db, redis }, value) =>

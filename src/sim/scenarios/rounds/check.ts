@@ -18,6 +18,9 @@ export interface Context extends Client {
 /** `value` is different in each call. @throws (rejects) Violation */
 export type Check = (context: Context, value: string) => Promise<void>;
 
+export const textOf = (value: Uint8Array | undefined): string =>
+  Buffer.from(value ?? []).toString();
+
 /** Lets the first store lead all regions, so that they share its rounds. */
 export async function gatherLeaders({ env, admin, db }: Context): Promise<void> {
   for (const region of await admin.regions()) await insist(env, () => admin.lead(region, 1));

@@ -12,6 +12,7 @@ import { startCluster } from '../backup/restores.js';
 import { Side } from '../progress/side.js';
 import { BUSY_CHECKS, writeDuringSplit } from './busy-rounds.js';
 import { CUTS, gatherLeaders } from './check.js';
+import { readDuringSlowPrewrites } from './slow-prewrites.js';
 import { callDuringStuckRounds, PLACEMENTS } from './stuck-round.js';
 
 const SCRIPT_MS = 120_000;
@@ -62,5 +63,6 @@ async function script(run: SimRun): Promise<void> {
   await writeDuringSplit(context);
   state.isOver = true;
   await load;
+  await readDuringSlowPrewrites(context);
   await callDuringStuckRounds(context, await side.connect());
 }
