@@ -38,5 +38,5 @@ export async function clear(
     version: checkVersion(options.version) ?? 0,
   };
   const durability = durabilityOf(options, db.options.durability);
-  await parts.unqueued.covering(queue.writeBatch([operation], parts.key, durability), options);
+  await parts.unqueued.afterClears(queue.writeBatch([operation], parts.key, durability), options);
 }

@@ -105,7 +105,7 @@ export class HandleScope {
       ...shared.parts,
       state: () => undefined,
       writer: refuse,
-      mustWrite: refuse,
+      writeQueueOrThrow: refuse,
     };
     return {
       workdir: shared.workdir,

@@ -7,7 +7,7 @@ const increment = (n: number): number => n + 1;
 
 async function start() {
   const form = await startEmbedded('one process');
-  const queue = (form.db as unknown as Db).parts.mustWrite('put');
+  const queue = (form.db as unknown as Db).parts.writeQueueOrThrow('put');
   return { form, queue, rows: form.db.collection<string, number>('rows', ENCODINGS) };
 }
 

@@ -133,7 +133,7 @@ describe('a write without a transaction', () => {
     while (resume === undefined) await env.clock.nextTurn();
     const put = users.put('a', { email: 'last' });
     await env.clock.nextTurn();
-    expect(db.parts.mustWrite('test').waiting).toBe(1);
+    expect(db.parts.writeQueueOrThrow('test').waiting).toBe(1);
     resume();
     await Promise.all([transaction, put]);
     expect([byEmail.get(['transaction']), (await byEmail.get(['last']))?.key]).toEqual([

@@ -62,7 +62,7 @@ describe('an embedded database', () => {
     const db = await openDb(env, '/db');
     const users = await defineUsers(db);
     await users.index('email', EMAIL);
-    const end = await db.parts.mustWrite('test').hold();
+    const end = await db.parts.writeQueueOrThrow('test').hold();
     const put = users.put('a', { email: 'x' }, { ttlMs: 100 });
     await env.clock.run(300);
     end();

@@ -250,10 +250,9 @@ describe('the write queue', () => {
       const { db, events } = await start();
       const burst = range(6000).map((i) => events.put(keyAt(i), {}));
       await db[call]();
-      expect([events.has(keyAt(5999)), db.parts.mustWrite('test').counters.stalls]).toEqual([
-        true,
-        0,
-      ]);
+      expect([events.has(keyAt(5999)), db.parts.writeQueueOrThrow('test').counters.stalls]).toEqual(
+        [true, 0],
+      );
       await Promise.all(burst);
     },
   );

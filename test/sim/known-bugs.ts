@@ -277,7 +277,7 @@ export const KNOWN_BUGS: readonly KnownBug[] = [
       edit(
         'engine/atomic-writes.ts',
         'let stored = operations;',
-        'let stored = operations; if (operations.some((one) => one.condition)) await parts.mustWrite(call).untilVisible();',
+        'let stored = operations; if (operations.some((one) => one.condition)) await parts.writeQueueOrThrow(call).untilVisible();',
       ),
     ],
   },

@@ -11,7 +11,7 @@ export async function rewriteFiles(db: {
   compact(): Promise<void>;
 }): Promise<void> {
   const { parts } = db;
-  await parts.mustWrite('compact').leaveValueLogSegment();
+  await parts.writeQueueOrThrow('compact').leaveValueLogSegment();
   const fileNumberEnd = parts.tree.nextFileNumber();
   await db.compact();
   const background = parts.background();

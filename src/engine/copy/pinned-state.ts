@@ -183,7 +183,7 @@ export async function pinState(
 
 /** Tries to flush. If the disk is full or failing, the backup takes the data from the memtables instead. */
 async function settleInTables(parts: DbParts): Promise<void> {
-  const queue = parts.mustWrite('back up');
+  const queue = parts.writeQueueOrThrow('back up');
   try {
     if (parts.core.valueLog.activeBytes >= SEGMENT_WORTH_ENDING) await queue.leaveValueLogSegment();
     await parts.flush();

@@ -88,7 +88,7 @@ export interface IngestHost {
     betweenCompactions<T>(work: () => T): Promise<T>;
   };
   /** @throws ClosedError, ReadOnlyError */
-  mustWrite(): IngestQueue;
+  writeQueueOrThrow(): IngestQueue;
   /** undefined once closed. */
   state(): ReadState | undefined;
   /** Flushes every memtable, also while the queue is held. */
@@ -140,7 +140,7 @@ export class Ingester {
 
   async #ingestStamped(given: Omit<StampJob, 'kind' | 'directory' | 'target'>): Promise<void> {
     const { env, tree, core } = this.#host;
-    this.#host.mustWrite();
+    this.#host.writeQueueOrThrow();
     const fileNumber = tree.reserveFileNumbers(1);
     const target = tree.tablePath(fileNumber);
     const job: StampJob = { ...given, kind: 'stamp', directory: tree.workdir, target };
@@ -167,7 +167,7 @@ export class Ingester {
   ): Promise<IngestPlan> {
     const job = { sources, isLinked: true, isVerified: verifiesCopies, trustsSources: true };
     const run = async (): Promise<IngestPlan> => {
-      this.#host.mustWrite();
+      this.#host.writeQueueOrThrow();
       const placed = await placeSources(this.#host, job, undefined);
       let plan: IngestPlan;
       try {
@@ -197,9 +197,9 @@ export class Ingester {
     const { move = false, verify = true, signal } = checkRequest(paths, options);
     signal?.throwIfAborted();
     const { env, tree } = this.#host;
-    this.#host.mustWrite();
+    this.#host.writeQueueOrThrow();
     if (paths.length + replaced.length === 0)
-      return { tables: [], seq: this.#host.mustWrite().lastSeq, leftBehind: [] };
+      return { tables: [], seq: this.#host.writeQueueOrThrow().lastSeq, leftBehind: [] };
     // The paths are resolved now, but reported as the caller spelled them.
     const given = [...paths];
     const firstNumber = tree.reserveFileNumbers(given.length);
@@ -257,10 +257,10 @@ export class Ingester {
   async #install(placed: readonly PlacedTable[], firstNumber: number): Promise<IngestPlan> {
     const ranges = placed.map(({ meta: { lower, upper } }) => ({ lower, upper }));
     if (this.#isInMemory(ranges)) await this.#host.flush();
-    const queue = this.#host.mustWrite();
+    const queue = this.#host.writeQueueOrThrow();
     const release = await queue.hold();
     try {
-      this.#host.mustWrite();
+      this.#host.writeQueueOrThrow();
       await queue.sync();
       if (this.#isInMemory(ranges)) await this.#host.flush();
       const plan = await this.#apply(placed, firstNumber, queue);
@@ -294,10 +294,10 @@ export class Ingester {
       : await this.#host.background().betweenCompactions(() => compaction.cutterOf(replaced));
     try {
       const cut = await cutter.run(salvage);
-      const queue = this.#host.mustWrite();
+      const queue = this.#host.writeQueueOrThrow();
       const release = await queue.hold();
       try {
-        this.#host.mustWrite();
+        this.#host.writeQueueOrThrow();
         await queue.sync();
         if (this.#isInMemory(replaced)) {
           throw new NokvError('NOKV_BUSY', 'Cannot replace a range: it has concurrent writes', {

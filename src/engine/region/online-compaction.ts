@@ -149,7 +149,7 @@ export class OnlineCompaction {
     const { activeNumber } = this.#db.parts.core.valueLog;
     if (activeNumber !== undefined) this.#segments.add(activeNumber);
     if (candidates().some(({ verdict }) => verdict === 'active' || verdict === 'in-memory')) {
-      await this.#db.parts.mustWrite('compact').leaveValueLogSegment();
+      await this.#db.parts.writeQueueOrThrow('compact').leaveValueLogSegment();
       await this.#db.flush();
     }
     await this.#runner.dropEmptySegments();

@@ -237,7 +237,7 @@ export class Salvager {
     const { parts, hasSystemRows } = this.#db;
     // This comes first, or large system rows would be written into the corrupt segment again, and be lost with it.
     if (parts.core.valueLog.activeNumber === file.fileNumber)
-      await parts.mustWrite('salvage').leaveValueLogSegment();
+      await parts.writeQueueOrThrow('salvage').leaveValueLogSegment();
     if (hasSystemRows) await this.#db.rewriteSystemRows();
     // After the flush, only tables point into the segment.
     if (parts.tree.manifest.version.valueLog.has(file.fileNumber)) await this.#db.flush();

@@ -37,7 +37,7 @@ export interface Pin {
 export class WriteControl {
   readonly memory = new SharedArrayBuffer(4 * WORDS);
   readonly #words: Int32Array;
-  /** The hashes added since the last `show`, and whether all cached rows have become stale since then. */
+  /** The hashes added since the last `publish`, and whether all cached rows have become stale since then. */
   #noted = 0;
   #isAllStale = false;
 
@@ -61,7 +61,7 @@ export class WriteControl {
     Atomics.notify(this.#words, ANSWERS);
   }
 
-  /** Calls `memtable.insert` under the seqlock. Readers see the entry after the next `show`. */
+  /** Calls `memtable.insert` under the seqlock. Readers see the entry after the next `publish`. */
   insert(memtable: Memtable, at: number, keyHash?: number): number {
     const words = this.#words;
     this.#beginChange();
@@ -73,13 +73,13 @@ export class WriteControl {
     return hash;
   }
 
-  /** Invalidates all cached rows at the next `show`. For changes that do not go through `insert`. */
+  /** Invalidates all cached rows at the next `publish`. For changes that do not go through `insert`. */
   clearRows(): void {
     this.#isAllStale = true;
   }
 
   /** Makes all writes up to `visibleSeq` visible to readers. */
-  show(visibleSeq: number): void {
+  publish(visibleSeq: number): void {
     const words = this.#words;
     const noted = this.#noted;
     this.#beginChange();

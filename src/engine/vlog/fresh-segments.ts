@@ -52,8 +52,8 @@ export class FreshSegments {
     return ValueLogWriter.create(env.fs, path, header, this.#format.compression === 'lz4');
   }
 
-  /** Implements `ActiveValueLogHost.nameSteps`. The header and every directory on the path to the file are durable before the edit. */
-  *nameSteps(writer: ValueLogWriter): SyncSteps {
+  /** Implements `ActiveValueLogHost.registerSteps`. The header and every directory on the path to the file are durable before the edit. */
+  *registerSteps(writer: ValueLogWriter): SyncSteps {
     const [{ fs }, tree] = [this.#env, this.#tree];
     const { fileNumber, identity } = writer.header;
     const parents = this.#hasDurableDirectory ? [] : [this.#root, tree.workdir];

@@ -67,7 +67,7 @@ export class WatchHub implements Audience {
   readonly #parts: DbParts;
   readonly #listeners = new RangeIndex<Listener>();
   readonly #reader: LogReader;
-  #queue: ReturnType<DbParts['mustWrite']> | undefined = undefined;
+  #queue: ReturnType<DbParts['writeQueueOrThrow']> | undefined = undefined;
   /** The position after the last visible record. Undefined while there are no listeners. */
   #visible: Place | undefined = undefined;
   /** The record and offset of the entry that is being announced. */
@@ -101,7 +101,7 @@ export class WatchHub implements Audience {
 
   /** Makes the rotation of `add` off the thread. */
   async #rotateLater(): Promise<void> {
-    const queue = this.#parts.mustWrite('watch');
+    const queue = this.#parts.writeQueueOrThrow('watch');
     const onRotated = (log: number): void => {
       const { pendingIngest } = this.#parts.core.history;
       if (pendingIngest !== undefined) pendingIngest.log ??= log;
@@ -113,7 +113,7 @@ export class WatchHub implements Audience {
   /** The listener must give out no token before `history.starting` has ended. @throws ClosedError, ReadOnlyError, IoError; NOKV_BUSY */
   add(listener: Listener): void {
     const { core } = this.#parts;
-    const queue = this.#parts.mustWrite('watch');
+    const queue = this.#parts.writeQueueOrThrow('watch');
     if (this.#visible === undefined) {
       // A database that was opened on a full disk has no WAL segment yet.
       if (queue.active.logNumber === 0) queue.rotate();
@@ -124,7 +124,7 @@ export class WatchHub implements Audience {
       this.#visible = visibleEnd(this.#parts, this.#reader);
       this.#queue = queue;
       queue.onVisible = (group) => {
-        this.#shown(group);
+        this.#onVisible(group);
       };
     }
     this.#listeners.add(listener);
@@ -183,7 +183,7 @@ export class WatchHub implements Audience {
    * Announces a group that has become visible. This runs on the write path, so an error ends the watches instead of failing the
    * write.
    */
-  #shown(group: WriteGroup): void {
+  #onVisible(group: WriteGroup): void {
     if (group.entries === 0) return;
     const { view, logNumber: log } = group.memtable;
     const start = group.recordStart;
@@ -249,7 +249,7 @@ export function rangeAt(bytes: Uint8Array, view: DataView, at: number): EncodedR
 }
 
 /** Begins a segment for an ingest that started before the first watch, and returns its number. @throws NokvError NOKV_BUSY; IoError */
-function newSegment(queue: ReturnType<DbParts['mustWrite']>): number {
+function newSegment(queue: ReturnType<DbParts['writeQueueOrThrow']>): number {
   if (queue.rotate()) return queue.active.logNumber;
   throw new NokvError(
     'NOKV_BUSY',

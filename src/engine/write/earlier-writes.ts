@@ -13,14 +13,14 @@ export function untilVisible(
   key: Key,
   buffer: KeyBuffer,
 ): Promise<unknown> | undefined {
-  const untilShown = (): Promise<unknown> | undefined => {
+  const untilSettled = (): Promise<unknown> | undefined => {
     const groups = queue.pending.groups();
     if (groups.length === 0) return undefined;
     buffer.encode(FAMILY_DEFAULT, key);
     // Groups become visible in their order, but a group can fail while an earlier one still waits for its sync.
     const outcome = findPending(groups, buffer)?.group.outcome();
-    return outcome?.then((isVisible) => isVisible || untilShown());
+    return outcome?.then((isVisible) => isVisible || untilSettled());
   };
   // The keys of the stalled writes are not known, but a commit would have to wait behind all of them anyway.
-  return queue.untilPassed()?.then(untilShown) ?? untilShown();
+  return queue.untilPassed()?.then(untilSettled) ?? untilSettled();
 }

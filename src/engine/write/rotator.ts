@@ -7,7 +7,7 @@ import type { ActiveValueLog } from '../vlog/active-value-log.js';
 import type { ValueLogWriter } from '../vlog/writer.js';
 import type { LoggedMemtable } from './logged-memtable.js';
 import { nothingWritten } from './nothing-written.js';
-import type { SegmentNaming } from './segment-naming.js';
+import type { ManifestRegistrations } from './manifest-registrations.js';
 import type { RotateOptions, WriteQueueHost } from './write-queue-host.js';
 import type { WriteWaiters } from './write-waiters.js';
 
@@ -27,7 +27,7 @@ export class Rotator {
   mayBlock = false;
   readonly #host: WriteQueueHost;
   readonly #valueLog: ActiveValueLog;
-  readonly #naming: SegmentNaming;
+  readonly #registrations: ManifestRegistrations;
   readonly #waiters: WriteWaiters;
   readonly #queue: RotatedQueue;
   /** The calls of `rotateLater` that have not ended. */
@@ -36,13 +36,13 @@ export class Rotator {
   constructor(
     host: WriteQueueHost,
     valueLog: ActiveValueLog,
-    naming: SegmentNaming,
+    registrations: ManifestRegistrations,
     waiters: WriteWaiters,
     queue: RotatedQueue,
   ) {
     this.#host = host;
     this.#valueLog = valueLog;
-    this.#naming = naming;
+    this.#registrations = registrations;
     this.#waiters = waiters;
     this.#queue = queue;
   }
@@ -81,19 +81,19 @@ export class Rotator {
         return true;
       if (!this.#host.mayRotate(true)) return false;
       const prepared = this.#host.logs.untilNextLog();
-      if (prepared !== undefined) return prepared.then(() => this.#naming.after(attempt));
+      if (prepared !== undefined) return prepared.then(() => this.#registrations.after(attempt));
       if (sealsValues) this.#valueLog.seal();
-      const naming = this.#activate(this.#host.nextMemtable(0, 0));
+      const registration = this.#activate(this.#host.nextMemtable(0, 0));
       onRotated?.(this.#queue.active().logNumber);
-      const error = await naming.done;
+      const error = await registration.done;
       if (error !== undefined) throw nothingWritten(error);
       return true;
     };
-    return this.#naming.after(attempt);
+    return this.#registrations.after(attempt);
   }
 
   /**
-   * Seals the active memtable at once. It blocks the thread for a pending naming, and for a segment that is not prepared. Returns false if
+   * Seals the active memtable at once. It blocks the thread for a pending registration, and for a segment that is not prepared. Returns false if
    * there is no room for another memtable yet. @throws IoError
    */
   rotate(): boolean {
@@ -105,18 +105,18 @@ export class Rotator {
 
   /** Call this while a write is being placed. Returns true, and makes that write pause, if `rotate` would block now. @throws IoError */
   pausesToRotate(): boolean {
-    return this.#pausesForNaming() || this.#pausesForNextLog();
+    return this.#pausesForRegistration() || this.#pausesForNextLog();
   }
 
-  /** Returns the naming of the new segment. */
+  /** Returns the manifest registration of the new segment. */
   #activate(next: LoggedMemtable): SyncRun<unknown> {
-    const naming = this.#naming.start(this.#nameLogSteps());
+    const registration = this.#registrations.start(this.#registerLogSteps());
     this.#queue.activate(next);
-    return naming;
+    return registration;
   }
 
   /** Returns the error of the sync, if any. */
-  *#nameLogSteps(): SyncSteps<unknown> {
+  *#registerLogSteps(): SyncSteps<unknown> {
     try {
       yield this.#host.names;
       return undefined;
@@ -132,16 +132,16 @@ export class Rotator {
   startValueSegment(): ValueLogWriter {
     try {
       const writer = this.#valueLog.start();
-      this.#naming.start(this.#nameValuesSteps(writer));
+      this.#registrations.start(this.#registerValuesSteps(writer));
       return writer;
     } catch (error) {
       throw nothingWritten(error);
     }
   }
 
-  *#nameValuesSteps(writer: ValueLogWriter): SyncSteps {
+  *#registerValuesSteps(writer: ValueLogWriter): SyncSteps {
     try {
-      yield* this.#valueLog.nameSteps(writer);
+      yield* this.#valueLog.registerSteps(writer);
     } catch (error) {
       this.#queue.dropOpenGroup(error);
     }
@@ -149,7 +149,7 @@ export class Rotator {
 
   /** Seals the active value-log segment, and resolves when that segment is durable and its length is known. @throws IoError */
   async leaveValueLogSegment(): Promise<void> {
-    await this.#naming.after(() => {
+    await this.#registrations.after(() => {
       this.#queue.commitForMore();
       this.#valueLog.seal();
       return this.#valueLog.sync();
@@ -158,7 +158,7 @@ export class Rotator {
 
   /** Replaces a full memtable by one that can take a record of `bytes`. Returns false if the write has to wait. */
   rotateForWrite(bytes: number, entries: number): boolean {
-    if (this.#pausesForNaming()) return false;
+    if (this.#pausesForRegistration()) return false;
     this.#queue.commitForMore();
     let next: LoggedMemtable;
     try {
@@ -179,13 +179,13 @@ export class Rotator {
    */
   leaveFullSegment(): boolean {
     if (!this.#valueLog.isFull) return true;
-    if (this.#pausesForNaming()) return false;
+    if (this.#pausesForRegistration()) return false;
     this.#queue.commitForMore();
     return true;
   }
 
-  #pausesForNaming(): boolean {
-    return !this.mayBlock && this.#pausesFor(this.#naming.untilEnded());
+  #pausesForRegistration(): boolean {
+    return !this.mayBlock && this.#pausesFor(this.#registrations.untilEnded());
   }
 
   #pausesForNextLog(): boolean {

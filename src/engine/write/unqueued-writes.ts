@@ -32,7 +32,7 @@ export class UnqueuedWrites {
   }
 
   /** Returns the result of a call. If the call has asked for the durability `disk`, its success waits for the clears before it. */
-  covering<T>(result: Promise<T>, options: WriteOptions = { durability: 'disk' }): Promise<T> {
+  afterClears<T>(result: Promise<T>, options: WriteOptions = { durability: 'disk' }): Promise<T> {
     if (this.clears.size === 0 || !coversEarlierWrites(options)) return result;
     const synced = Promise.all([...this.clears].map((clear) => clear.sync()));
     // If the call itself fails, nothing else handles this promise.

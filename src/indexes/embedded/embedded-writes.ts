@@ -57,7 +57,7 @@ export class EmbeddedWrites implements CollectionWrites, RunningClear {
       () => this.#dependsOnClear(keys, writes),
       async () => this.#runs.add(call, durability),
     );
-    return durability === undefined ? written : unqueued.covering(written, { durability });
+    return durability === undefined ? written : unqueued.afterClears(written, { durability });
   }
 
   writeMixed(
@@ -85,7 +85,7 @@ export class EmbeddedWrites implements CollectionWrites, RunningClear {
       queue.#cleared = Promise.allSettled([queue.#cleared, written]).then(NOTHING);
       queue.#synced = undefined;
     }
-    return durability === undefined ? written : unqueued.covering(written, { durability });
+    return durability === undefined ? written : unqueued.afterClears(written, { durability });
   }
 
   clear(
@@ -101,7 +101,7 @@ export class EmbeddedWrites implements CollectionWrites, RunningClear {
     );
     this.#cleared = done.catch(NOTHING);
     this.#synced = undefined;
-    return this.#parts.unqueued.covering(done, options);
+    return this.#parts.unqueued.afterClears(done, options);
   }
 
   settled(): Promise<void> | undefined {

@@ -61,7 +61,7 @@ export class HeadFollower {
   start(isOwnerless: boolean): void {
     this.#readHead();
     const isCurrent = this.#head.isValid && this.#tailer.isOfThisBoot(this.#head.activeLog);
-    if (!isOwnerless || isCurrent) this.#parts.showUpTo(0);
+    if (!isOwnerless || isCurrent) this.#parts.setVisibleSeq(0);
   }
 
   /** The highest sequence number that an owner is known to have published. */
@@ -155,7 +155,7 @@ export class HeadFollower {
       [this.#manifest, this.#manifestBytes] = [manifest, manifestBytes];
       this.#isBehind = false;
     } finally {
-      this.#parts.showUpTo(seq);
+      this.#parts.setVisibleSeq(seq);
       // A new table may lack the versions that the head had shown before the refresh, so only a later head is safe.
       this.#readHead();
       // A program that is no member may have compacted those versions away. If the head has just moved, an owner runs instead.
@@ -172,7 +172,7 @@ export class HeadFollower {
     const shown = Math.min(Math.max(before, seq), this.#tailer.lastSeq);
     // While entries were loaded but invisible, reads may have cached the rows that they replace.
     if (shown > before && this.#loadedSeq > before) parts.core.blockCache.rows.clear();
-    parts.showUpTo(shown);
+    parts.setVisibleSeq(shown);
     this.#loadedSeq = this.#tailer.lastSeq;
   }
 

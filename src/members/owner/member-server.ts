@@ -73,7 +73,7 @@ export class MemberServer {
     this.#db = db;
     this.#site = site;
     this.#host = host;
-    this.#writes = new Writes(db.parts, db.parts.mustWrite('share'), publisher);
+    this.#writes = new Writes(db.parts, db.parts.writeQueueOrThrow('share'), publisher);
     this.#shared = {
       ingests: new IngestServer(db),
       log: new LogServer(db.parts),
@@ -284,7 +284,7 @@ export class MemberServer {
   async #dropShortHistory(): Promise<void> {
     const isAlone = (await this.#site.livingMembers()).length === 1 && this.#members.size === 1;
     // The owner may have closed the database meanwhile, and must then delete nothing.
-    this.#db.parts.mustWrite('compact');
+    this.#db.parts.writeQueueOrThrow('compact');
     this.#writes.publisher.refresh();
     await this.#db.parts.core.history.expire(isAlone);
   }

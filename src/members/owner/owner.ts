@@ -30,7 +30,7 @@ export async function runOwner(
 ): Promise<void> {
   const db = await compete(withOwnerKeys(env, start), start, notify, stop);
   if (db === undefined) return;
-  const queue = db.parts.mustWrite('share');
+  const queue = db.parts.writeQueueOrThrow('share');
   let head: FsFile | undefined;
   let publisher: Publisher | undefined;
   let server: MemberServer | undefined;

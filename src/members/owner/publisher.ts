@@ -40,7 +40,7 @@ export class Publisher implements WritePublisher {
     queue.publisher = this;
   }
 
-  shown({ memtable: { logNumber, view }, recordStart }: WriteGroup): void {
+  madeVisible({ memtable: { logNumber, view }, recordStart }: WriteGroup): void {
     const head = this.#head;
     this.#endIdle();
     head.log = logNumber;

@@ -51,7 +51,7 @@ async function openFull(options: OpenOptions, aheadMs = 0) {
   ] as const) {
     await fill(first.db, prefix, 100, ROW_BYTES, () => ttlMs);
     await first.db.collectValueLog();
-    await first.db.parts.mustWrite('test').leaveValueLogSegment();
+    await first.db.parts.writeQueueOrThrow('test').leaveValueLogSegment();
   }
   await first.db.close();
   first.env.clock.advance(2 * DAY);

@@ -342,7 +342,7 @@ describe('refresh', () => {
     const other = await openSim(TINY, { policy: RUN_MANUALLY });
     await other.db.put('kept', '1');
     await other.db.put('cut', '2');
-    await other.db.parts.mustWrite('test').rotateLater(); // This starts another log, but the flush job does not run.
+    await other.db.parts.writeQueueOrThrow('test').rotateLater(); // This starts another log, but the flush job does not run.
     for (const name of other.env.fs.list(WORKDIR)) {
       const bytes = other.env.fs.readFile(`${WORKDIR}/${name}`);
       const path = `${WORKDIR}/${name}`;

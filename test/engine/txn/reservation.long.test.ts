@@ -416,7 +416,7 @@ describe('a reservation', () => {
   it('keeps its commit behind an ingest that holds the queue', async () => {
     const { db } = await openSim();
     const holder = await hold(db, 'k');
-    const queue = db.parts.mustWrite('test');
+    const queue = db.parts.writeQueueOrThrow('test');
     const [release, heldSeq] = [await queue.hold(), queue.lastSeq];
     const committed = holder.finish();
     expect([await isPending(committed), queue.lastSeq]).toEqual([true, heldSeq]);

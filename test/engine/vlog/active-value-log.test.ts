@@ -14,7 +14,7 @@ function activeValueLog(): ActiveValueLog {
         const header = { fileNumber: ++fileNumber, bucket: 0, identity: '0'.repeat(16) };
         return ValueLogWriter.create(fs, `/${fileNumber}`, { ...header, createdMs: 1 });
       },
-      *nameSteps(writer) {
+      *registerSteps(writer) {
         yield writer;
       },
       onDurable: () => undefined,
@@ -28,7 +28,7 @@ describe('ActiveValueLog', () => {
     const log = activeValueLog();
     expect(log.isFull).toBe(false);
     const writer = log.start();
-    runBlocking(log.nameSteps(writer));
+    runBlocking(log.registerSteps(writer));
     writer.bytes = VALUE_LOG_FILE_BYTES_MAX - 1;
     log.maybeRotate();
     expect([log.isFull, log.writer === writer]).toEqual([false, true]);

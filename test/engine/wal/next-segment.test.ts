@@ -83,7 +83,7 @@ describe('a full memtable', () => {
     const large = db.put('large', Buffer.alloc(20_000), { durability: 'disk' });
     const synced = db.sync();
     await turn();
-    const { active } = db.parts.mustWrite('test');
+    const { active } = db.parts.writeQueueOrThrow('test');
     expect(active.wal?.bytes).toBe(128);
     expect(db.get(keyOf(ROWS_PER_MEMTABLE))).toBeUndefined();
     expect(db.get(keyOf(0))).toHaveLength(VALUE.length);
@@ -101,10 +101,10 @@ describe('a full memtable', () => {
     const { db, blocking, write, finishSyncs } = await openInRotation();
     const flushed = db.flush();
     await turn();
-    expect(db.parts.mustWrite('test').active.wal?.bytes).toBe(128);
+    expect(db.parts.writeQueueOrThrow('test').active.wal?.bytes).toBe(128);
     finishSyncs();
     await Promise.all([write, flushed]);
-    expect(db.parts.mustWrite('test').active.isEmpty()).toBe(true);
+    expect(db.parts.writeQueueOrThrow('test').active.isEmpty()).toBe(true);
     expect(blocking).toEqual([]);
     await db.close();
   });
@@ -114,7 +114,7 @@ describe('a full memtable', () => {
     const watching = watch(db.parts);
     expect(watching.token).toBeDefined();
     const { version } = loadManifest(fs.crashClone(LOSE_UNSYNCED), WORKDIR, '') ?? {};
-    expect(version?.wals.has(db.parts.mustWrite('test').active.logNumber)).toBe(true);
+    expect(version?.wals.has(db.parts.writeQueueOrThrow('test').active.logNumber)).toBe(true);
     finishSyncs();
     await write;
     expect((await watching.next()).value).toMatchObject({ type: 'put' });
@@ -239,7 +239,7 @@ describe('a prepared segment', () => {
     // The flush fails, so that the previous segment stays and only the new one shows the loss.
     fs.injectFault({ op: 'create', path: '.sst', errno: 'EIO', times: Infinity });
     await db.put('late', VALUE);
-    expect(db.parts.mustWrite('test').active.logNumber).toBeLessThan(nextFileNumber);
+    expect(db.parts.writeQueueOrThrow('test').active.logNumber).toBeLessThan(nextFileNumber);
     const cut = fs.killClone();
     for (const path of unnamedLogs(cut)) cut.remove(path);
     truncate(cut, MANIFEST, bytes);

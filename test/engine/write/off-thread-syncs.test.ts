@@ -61,7 +61,10 @@ describe('a write that begins a value-log segment', () => {
     for (const file of ['.vlog', 'MANIFEST']) {
       await turn();
       expect(fs.pendingSyncs.map(({ path }) => path)).toEqual([expect.stringContaining(file)]);
-      expect([db.get('a'), db.parts.mustWrite('test').active.wal?.bytes]).toEqual([undefined, 128]);
+      expect([db.get('a'), db.parts.writeQueueOrThrow('test').active.wal?.bytes]).toEqual([
+        undefined,
+        128,
+      ]);
       fs.completeSyncs();
     }
     await write;
@@ -128,7 +131,7 @@ describe('writes that wait for segments', () => {
     const value = large('v', 1 << 20);
     let waitingMax = 0;
     const writes = Array.from({ length: 120 }, (_, i) => {
-      waitingMax = Math.max(waitingMax, db.parts.mustWrite('test').waiting);
+      waitingMax = Math.max(waitingMax, db.parts.writeQueueOrThrow('test').waiting);
       return db.put(`k${i}`, value);
     });
     expect([waitingMax < 33, blocking.length > 0]).toEqual([true, true]);

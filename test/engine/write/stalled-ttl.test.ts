@@ -13,7 +13,7 @@ const times = <T>(count: number, run: () => Promise<T>): Promise<T[]> =>
 const stalls: Record<string, () => Promise<OpenedDb & { end: () => void }>> = {
   'a reservation': async () => {
     const opened = await openSim();
-    const queue = opened.db.parts.mustWrite('test');
+    const queue = opened.db.parts.writeQueueOrThrow('test');
     const keys = { age: 1, untilMs: Infinity, coversKey: () => true, coversRange: () => true };
     const reserved = { yieldsToOwnWrite: () => false, ...keys };
     await queue.reserve(reserved);
@@ -21,7 +21,7 @@ const stalls: Record<string, () => Promise<OpenedDb & { end: () => void }>> = {
   },
   'an ingest': async () => {
     const opened = await openSim();
-    return { ...opened, end: await opened.db.parts.mustWrite('test').hold() };
+    return { ...opened, end: await opened.db.parts.writeQueueOrThrow('test').hold() };
   },
   'full memtables': async () => {
     let isStalled = true;
@@ -50,7 +50,7 @@ describe.each(Object.entries(stalls))('after a long stall for %s', (_, stall) =>
     expect(db.stats().write.queue_depth).toBeGreaterThan(0);
     let endMs = 0;
     void db.parts
-      .mustWrite('test')
+      .writeQueueOrThrow('test')
       .untilPassed()
       ?.then(() => (endMs = env.clock.nowMs()));
     end();

@@ -31,7 +31,7 @@ describe('ValueBuffer', () => {
 
 it.each([false, true])('concurrent puts keep their own strings (stalled: %s)', async (stalls) => {
   const { db, env } = await openSim();
-  const resume = stalls ? await db.parts.mustWrite('test').hold() : undefined;
+  const resume = stalls ? await db.parts.writeQueueOrThrow('test').hold() : undefined;
   const values = ['a'.repeat(5000), 'b'.repeat(4000), 'c'.repeat(100), 'd', ''];
   const puts = values.map((value, i) => db.put(`k${i}`, value));
   resume?.();

@@ -168,7 +168,7 @@ describe.runIf(hasPosix('deleting open files'))('an open database', () => {
       if (when !== 'close') {
         await db.put('unnoticed', 'x');
         const unsynced = db.put('unsynced', 'x', { durability: 'disk' });
-        db.parts.mustWrite('test').pending.writeOpen();
+        db.parts.writeQueueOrThrow('test').pending.writeOpen();
         clock.fire();
         await expect(unsynced).rejects.toMatchObject({ outcome: 'unknown' });
         await (when === 'flush' ? db.flush() : db.settle());
@@ -205,7 +205,7 @@ describe.runIf(hasPosix('deleting open files'))('an open database', () => {
     await db.settle();
     await db.put('small', 'y');
     rmSync(file(/sst$/));
-    rmSync(db.parts.mustWrite('test').active.wal!.path);
+    rmSync(db.parts.writeQueueOrThrow('test').active.wal!.path);
     await expectRefusal(started);
     expect(errors[0]).toContain('.sst');
   });
@@ -214,7 +214,7 @@ describe.runIf(hasPosix('deleting open files'))('an open database', () => {
     const { db, workdir } = await start();
     await db.flush();
     await db.settle();
-    rmSync(db.parts.mustWrite('test').active.wal!.path);
+    rmSync(db.parts.writeQueueOrThrow('test').active.wal!.path);
     await db.close();
     expect(await keysIn(workdir)).toEqual(['first', 'small']);
   });
@@ -272,7 +272,7 @@ describe.runIf(hasPosix('deleting open files'))('an open database', () => {
     const { db, clock, errors, file } = await start();
     await db.flush();
     await db.put('small', 'y');
-    db.parts.mustWrite('test').rotate();
+    db.parts.writeQueueOrThrow('test').rotate();
     replace(file(/MANIFEST/));
     for (let i = 0; i < 3; i++) {
       await db.settle();

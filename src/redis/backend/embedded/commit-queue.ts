@@ -114,7 +114,7 @@ export class CommitQueue {
   async #raiseFormat(): Promise<void> {
     const { parts } = this.#db;
     try {
-      parts.mustWrite('commit');
+      parts.writeQueueOrThrow('commit');
       await parts.tree.requireFormat(FORMAT_REDIS_TYPES, 'a Redis collection or numbered database');
     } catch (error) {
       throw nothingWritten(error);

@@ -18,7 +18,7 @@ it.each([
   async (_, commands, won, lost) => {
     const { db, env, peers, client } = await embedded();
     const rival = peers.connect();
-    const resume = await db.parts.mustWrite('test').hold();
+    const resume = await db.parts.writeQueueOrThrow('test').hold();
     for (const peer of [client, rival]) {
       peer.send(...commands);
       await env.clock.run(1500);
@@ -33,7 +33,7 @@ it.each([
 it('serves reads and messages during a stall, and keeps the order of a pipeline', async () => {
   const { db, peers, client } = await embedded();
   const reader = await peers.after('SET a 1');
-  const resume = await db.parts.mustWrite('test').hold();
+  const resume = await db.parts.writeQueueOrThrow('test').hold();
   client.send('SET a 2', 'INCR a', 'GET a');
   expect(await reader.ask('GET a', 'PUBLISH news 1', 'MULTI', 'GET a', 'EXEC')).toBe(
     '1, 0, OK, QUEUED, [1]',
