@@ -1,21 +1,32 @@
 /**
- * Applies committed Raft entries to the engine.
+ * Applies committed Raft entries to the engine. Each entry must take effect exactly once and in log order, also across
+ * a crash. A store has many regions, so it cannot afford a batch or a sync for each entry. The applier therefore writes
+ * one engine batch at a time, for all regions together. An entry goes through these states:
  *
- * The applier writes one engine batch at a time, for all regions together. Besides the data, each batch contains the new metadata
- * and apply state of its regions, and the position up to which the Raft log is synced. After a crash the engine has a prefix of
- * its batches, so metadata and data always agree, and the lost entries are applied again from the log. Only a batch that changes
- * an epoch is synced.
+ *     add    +--------+  flush   +--------------+  the batch is visible  +---------+
+ *   -------->| queued |--------->| in the batch |----------------------->| applied |--> the peer and the
+ *            +--------+          +--------------+                        +---------+    Raft core are told
+ *              |    ^               |    ^    |
+ *    an ingest v    | ready         +----+    +--> permanent error: the applier stops for good
+ *            preparing         transient error: retry
  *
- * A store under load applies plain rows at its next tick, or when enough of them have gathered, because each batch has a fixed cost.
+ * A store under load leaves plain rows queued until its next tick, or until enough of them have gathered. An entry that
+ * ingests rows needs slow work before its batch (ingest/apply-ingest.ts). That work begins when all earlier entries of
+ * its region are applied. Later entries of that region wait for it, and those of other regions do not.
  *
- * Splits, merges and configuration changes take effect here. The pure functions in region/ compute the new metadata, and the host
- * creates or destroys peers once the batch is visible.
+ * This is correct for the following reasons:
  *
- * An entry that ingests rows needs slow work before its batch (ingest/apply-ingest.ts). That work begins when all earlier entries of
- * its region are applied, and the entries of other regions are applied meanwhile.
- *
- * A batch that fails with a transient error is retried unchanged before any other. Skipping a part of it would leave a silent
- * gap.
+ * - Besides the data, each batch contains the new metadata and apply state of its regions, and the position up to which
+ *   the Raft log is synced. After a crash the engine has a prefix of its batches, so metadata and data always agree.
+ * - The lost entries are applied again from the Raft log, which is truncated only after a sync of the engine
+ *   (lifecycle/log-truncation.ts). An ordinary batch therefore needs no sync.
+ * - A batch that changes an epoch is synced, because the host then creates or destroys peers. The pure functions in
+ *   region/ compute the metadata after splits, merges and configuration changes.
+ * - An entry that was proposed for another key range advances the applied index, but changes no rows. Every replica
+ *   decides that from the same log, so all replicas agree.
+ * - The metadata of a peer in memory changes only after the batch is visible, so reads never run ahead of the engine.
+ * - A batch that fails with a transient error is retried unchanged before any other. Skipping a part of it would leave
+ *   a silent gap.
  */
 import { assert, checksInvariants } from '../base/assert.js';
 import type { Clock, Log } from '../base/env.js';
@@ -191,7 +202,7 @@ export class Applier {
     return this.#pieceWaits.get(peer);
   }
 
-  /** Lets the peer record values with an unreadable piece as lost, if a leader has read them for this snapshot. */
+  /** Lets the peer record values with an unreadable piece as lost, if a leader could read them for this Raft snapshot. */
   skipUnreadable(peer: Peer, snapshot: RegionMeta): void {
     this.#proofs.set(peer, snapshot);
   }

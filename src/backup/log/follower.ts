@@ -1,7 +1,28 @@
 /**
- * The follow loop that a database and a cluster share. About once a second it stores the source's new changes as a chunk. Every error is
- * handled in the same way: the loop waits, reads the tip of the chain from the target, and resumes the source there. A gap in the source's
- * history ends the chain and begins a new one. See docs/internals/backups.md.
+ * The loop that copies the changes of a database or a cluster to the change log in a backup target. The target may be
+ * slow or down, the outcome of a failed put is unknown, and the source keeps its history only for a limited time. The
+ * log must nevertheless never claim a state that it cannot restore. See docs/internals/backups.md.
+ *
+ *   start      +---------+  resume the newest chain, or begin a new one  +-----------+  about once a second,
+ *   ---------->| opening |---------------------------------------------->| following |  store the new changes
+ *              +---------+                                               +-----------+  as a chunk
+ *                ^  ^  | error         +-------------+            error     |     |
+ *                |  |  +-------------->| backing off |<---------------------+     | the source has lost
+ *                |  +------------------+-------------+                            | the next change
+ *                +---------- pause ----------- gap: the chain is ended <----------+
+ *
+ *   In any state, `stop`, the signal or an error that is not a NokvError ends the follower.
+ *
+ * A *chain* is a sequence of chunks without a gap, and its *base* is a full backup from which those chunks continue. A
+ * second loop takes a base whenever the chain has none (base-keeper.ts). The log is correct for these reasons:
+ *
+ * - Only the holder of the target's lock writes, and each chunk is stored before the next one begins (chain-writer.ts).
+ * - After an error, the follower trusts nothing that it remembers of its position. It drops its writer, reads the tip
+ *   of the chain from the target, and resumes the source there. A put in doubt thus neither loses nor repeats a change.
+ * - The source learns that a position is stored only after the target has confirmed it.
+ * - If the source cannot resume at the tip, or the tip is corrupt, the chain ends. A new chain needs a base of its own,
+ *   so a restore never replays across a gap.
+ * - `checkpoint` resolves only when the current chain has a base and covers the time of the call (`#publish`).
  */
 import { setMaxListeners } from 'node:events';
 import { unlessAborted } from '../../base/time/aborted.js';
@@ -133,10 +154,11 @@ class Follower implements LogFollower {
   #writer: ChainWriter | undefined;
   /** Undefined after a gap, until the next chain has begun. */
   #chain: string | undefined;
-  /** The newest time that the target covers in `#chain`, and that time of any chain that had a base. */
+  /** The newest time that the target covers in `#chain`. */
   #storedMs = 0;
+  /** The last value of `#storedMs` in a chain that had a base. */
   #restorableMs: number | undefined;
-  /** Monotonic times. */
+  /** The monotonic times of the last flush, and of the beginning of the last new chain. */
   #flushedMs = -Infinity;
   #chainBeganMs = -Infinity;
   /** The failed rounds in a row, the gaps in quick succession, and the rounds since a waiter came. */
@@ -327,7 +349,8 @@ class Follower implements LogFollower {
   /** Stores changes until the source has no more. Returns false after a gap. */
   async #round(writer: ChainWriter): Promise<boolean> {
     const { clock } = this.#env;
-    // The wait comes before the source is read, so that the next head also serves the waiters that arrive meanwhile.
+    // The target may limit how often the chain's head is replaced. That wait comes before the source is read, so that the
+    // next head also serves the waiters that arrive meanwhile.
     await writer.waitForHeadTurn();
     // A checkpoint excludes the current millisecond. Without this pause, a waiter from that millisecond would need a second head.
     const isPaced = (this.#store.rewriteIntervalMs ?? 0) > 0;
@@ -400,7 +423,10 @@ class Follower implements LogFollower {
     return writer;
   }
 
-  /** Waiting for the lock is bad advice for a restored database, because the holder may be its original, which has gone on writing. */
+  /**
+   * Locks the log. A restored database gets another hint than to wait for the lock, because the holder may be its original,
+   * which has gone on writing.
+   */
   async #lockLog(): Promise<TargetLock> {
     try {
       return await this.#store.lock(LOG_FOLDER, this.#abort.signal);
@@ -473,7 +499,10 @@ class Follower implements LogFollower {
     this.#env.log.write('info', 'restored database continues the change log', fields);
   }
 
-  /** The source may have been rolled back to a state between the end of the log and a later full backup, which the log cannot notice. */
+  /**
+   * Marks the full backups beyond the end of the log that may not be part of the source's history. The source may have been
+   * rolled back to a state between that end and such a backup, which the log cannot notice.
+   */
   async #excludeUnproven(chain: Chain, position: number): Promise<void> {
     if (this.#source.mayHaveLost === undefined) return;
     const { backups } = await readFullBackups(this.#store, this.#abort.signal);

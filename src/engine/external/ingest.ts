@@ -1,22 +1,32 @@
 /**
- * Ingests external tables into an open database atomically.
+ * Ingests external tables into an open database atomically. The tables bypass the WAL and the memtables, but their rows
+ * must take one place in the order of all writes, for readers, transactions and recovery alike. The ingest therefore
+ * holds the write queue while it assigns sequence numbers, and does the slow work before that.
+ *
+ *                                            |<------------- later writes wait -------------->|
+ *   sources --1--> placed --2--> flushed --3--> held --4, 5--> in the manifest --6--> visible --7--> done
+ *                    |              |            |             (commit point)
+ *                    +--------------+------------+--> on an error, the placed files are removed
  *
  * 1. A job verifies the files and places them durably in the workdir under new file numbers (ingest-job.ts).
  * 2. Memtables that overlap the tables are flushed while writes continue, which shortens step 4.
- * 3. The write queue is paused: earlier writes have their sequence numbers, and later ones wait. Earlier writes are made durable
- *    and visible, so that the ingest cannot survive a power loss that they do not.
- * 4. Overlapping memtables are flushed again. An ingested table can then go to any level without older data landing on top of it.
- * 5. The tables get sequence numbers above all others, their levels are chosen and claimed, and one manifest edit adds them all.
- *    Once the edit is durable, the tables are part of the current version, but not yet visible.
- * 6. In one turn of the event loop, the sequence numbers are published, the row cache is invalidated, open transactions learn of
- *    the ranges, and writes resume.
+ * 3. The write queue is held: earlier writes have their sequence numbers, and later ones wait. Earlier writes are made
+ *    durable and visible, so that the ingest cannot survive a power loss that they do not.
+ * 4. Overlapping memtables are flushed again. Reads prefer a memtable to any table, so an older row there would hide
+ *    the ingested one, and its later flush would put it above the ingested table.
+ * 5. The tables get sequence numbers above all others, and their levels are chosen and claimed, so that no compaction
+ *    writes into the same range. One manifest edit adds them all, which makes the ingest atomic. The tables are then
+ *    part of the current version, but readers ignore them, because their numbers are above the visible one.
+ * 6. In one synchronous step, the sequence numbers are published, the row cache is invalidated, open transactions learn
+ *    of the ranges, and writes resume.
  * 7. With `move`, the source files are removed.
  *
  * An abort through `signal` fails the ingest during step 1 and is ignored afterwards.
  *
- * After a crash before the edit is durable, the placed files are orphans that the next open removes, and the sources are
- * untouched. After a later crash the ingest has happened, though sources may remain. A failure undoes step 1, unless it is
- * unknown whether the edit is durable. The manifest is latched in that case, and the next open keeps or removes the files.
+ * After a crash before the edit is durable, the placed files are orphans that the next open removes, and the sources
+ * are untouched. After a later crash the ingest has happened, though sources may remain. If it is unknown whether the
+ * edit is durable, the manifest is latched, and the files stay for the next open to keep or remove. The write queue
+ * then fails too, because later writes could reuse the sequence numbers of the ingested rows.
  */
 import { assert } from '../../base/assert.js';
 import { compareBytes } from '../../base/bytes/bytes.js';
@@ -67,7 +77,7 @@ import type { RotateOptions } from '../write/write-queue-host.js';
 export interface IngestQueue {
   readonly lastSeq: number;
   readonly active: LoggedMemtable;
-  /** Begins another log. Resolves to false if there is no room for it yet. @throws IoError */
+  /** Begins a new WAL segment. Resolves to false if there is no room for it yet. @throws IoError */
   rotateLater(options: RotateOptions): Promise<boolean>;
   hold(): Promise<() => void>;
   sync(): Promise<void>;
@@ -89,7 +99,7 @@ export interface IngestHost {
   };
   /** @throws ClosedError, ReadOnlyError */
   writeQueueOrThrow(): IngestQueue;
-  /** undefined once closed. */
+  /** Returns the current memtables and tables, or undefined once the database is closed. */
   state(): ReadState | undefined;
   /** Flushes every memtable, also while the queue is held. */
   flush(): Promise<void>;
@@ -183,7 +193,7 @@ export class Ingester {
     return this.#track(run());
   }
 
-  /** Resolves when none runs. */
+  /** Resolves when no ingest is running. */
   async drained(): Promise<void> {
     while (this.#running.size > 0) await Promise.all(this.#running);
   }
@@ -382,7 +392,7 @@ export class Ingester {
     }
   }
 
-  /** Records an ingest in the change history. If watchers may hold positions, a new segment makes those before and after it differ. */
+  /** Records an ingest in the change history. If watchers may hold positions, a new WAL segment separates those before it from later ones. */
   async #beginInHistory(queue: IngestQueue, ingest: Omit<PendingIngest, 'log'>): Promise<void> {
     const { history } = this.#host.core;
     const pending: PendingIngest = { ...ingest, log: undefined };
@@ -423,7 +433,7 @@ export class Ingester {
   }
 }
 
-/** A key that was deleted counts, too. Entries that are not visible yet are not looked at. */
+/** True if the memtable has a visible entry in the range. Deletes and range deletes count too. */
 function hasKeyIn(logged: LoggedMemtable, { lower, upper }: EncodedRange): boolean {
   const { memtable } = logged;
   if (memtable.rangeTombstones.length > 0) {

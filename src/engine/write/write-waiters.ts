@@ -1,18 +1,28 @@
 /**
- * The FIFO queue of stalled writes. While it is not empty, the write queue (write-queue.ts) appends every new write to it. The
- * writes are retried in order whenever their obstacle may have gone, and the first that still cannot be placed blocks the rest.
+ * The FIFO queue of the writes that cannot enter a group yet. The header of write-queue.ts lists the reasons. Writes
+ * must take effect in the order of their calls, also across keys, so while this queue is not empty, the write queue
+ * appends every new write to it. `resume` retries the writes in order whenever an obstacle may have gone, and stops at
+ * the first write that still cannot be placed. The state of the queue is therefore that of its first waiter:
  *
- * A write stalls because there is no room, because an ingest holds the queue, or because a transaction has reserved one of its keys.
- * Writes take effect in the order of the calls, also across keys, so a write never passes a stalled one. The exceptions are the commit
- * of a transaction with a reservation, and the renewal of a lock, which has the age 0. These rules keep the queue moving:
+ *                      +--> stalled: no room in memory or on disk ---- background work ends ---+
+ *   +-------+  a write +--> blocked: a transaction reserves a key ---- release, lease, yield --+  +--------+
+ *   | empty |----------+--> held:    an ingest needs a fixed lastSeq - the ingest ends --------+->| resume |
+ *   +-------+  waits   +--> paused:  a few syncs, or one turn -------- the wait is over -------+  +--------+
+ *       ^              ^                                                                            |   |
+ *       |              +--------------------------- a waiter cannot be placed ----------------------+   |
+ *       +------------------------------------------ all waiters are placed -----------------------------+
+ *
+ * A pause is brief, and the metrics do not count it as a stall. A retry evaluates the write again from the start, so
+ * a needless `resume` is harmless, and no decision from before the wait is reused.
+ *
+ * Two kinds of write may pass the others: the commit of a transaction with a reservation, and the renewal of a lock,
+ * which has the age 0. Neither passes an active hold. These rules keep reservations from stopping the queue:
  *
  * - Such commits go to the front, oldest first, and wait only for older reservations, so no cycle of waits can form.
- * - No reservation begins while a write waits for another one. Writes thus pass between two holders, and wait for one lease at most.
- * - A reservation ends with its lease, because the holder may hang. It may yield earlier if the holder has made a write that is in this
- *   queue, because the holder may await that write.
- *
- * Writes also wait during a *pause*, which is brief and counts as no stall. It lasts for the syncs of a new segment or manifest, or gives
- * the event loop a turn in a long burst of derived batches.
+ * - No reservation begins while a write waits for another reservation. The waiting writes therefore proceed between
+ *   two holders, and cannot starve.
+ * - A reservation ends with its lease, because the holder may hang. It may yield earlier if the holder has made a write
+ *   that is in this queue, because the holder may await that write (txn/reservation.ts).
  */
 import type { Env } from '../../base/env.js';
 import { BusyError } from '../../base/errors.js';
@@ -30,7 +40,7 @@ const POLL_MS = 50;
 const LONG_STALL_MS = 1000;
 /** The queue pauses after this many rows of derived batches. */
 const ROWS_PER_TURN = 4096;
-/** A row counts this often if it has not waited. Its caller may be a long loop, which must end before any timer can renew a lock. */
+/** The weight of a row that has not waited. Its caller may be a long loop, during which no timer can renew a lock. */
 const WEIGHT_AT_CALL = 8;
 /** The memory that the writes of one turn of the event loop may take while they wait for syncs. */
 const BURST_BYTES_MAX = 32 * MIB;
@@ -72,7 +82,7 @@ export class WriteWaiters {
   /** The memory of the writes that have begun to wait for syncs in this turn of the event loop. */
   #burstBytes = 0;
   readonly #onBurst: () => void;
-  /** The first waiter holds the queue: see `hold`. */
+  /** True while the first waiter is an active hold. See `hold`. */
   #isHeld = false;
   /** The reservations that are in force. */
   readonly #reserved = new Set<ReservedKeys>();
