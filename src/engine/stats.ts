@@ -22,9 +22,9 @@ import type { WriteQueue } from './write/write-queue.js';
 export interface StatsInput {
   readonly core: Core;
   readonly state: ReadState;
-  readonly queue: WriteQueue | undefined;
-  readonly background: Background | undefined;
-  readonly compaction: CompactionRunner | undefined;
+  readonly queue?: WriteQueue | undefined;
+  readonly background?: Background | undefined;
+  readonly compaction?: CompactionRunner | undefined;
   readonly openScans: number;
   readonly oracle: Oracle;
   /** The wall-clock time at which the database was opened, in milliseconds. */

@@ -432,7 +432,7 @@ class Follower implements LogFollower {
       return await this.#store.lock(LOG_FOLDER, this.#abort.signal);
     } catch (error) {
       const isLocked = hasCode(error, 'NOKV_LOCKED');
-      if (!isLocked || !isOfRestore(this.#options.originNote?.read()?.forkPoint)) throw error;
+      if (!isLocked || !this.#isRestored()) throw error;
       const hint =
         'This database was restored, and lacks what that process has written since. To replace that process, stop it, then ' +
         'delete this workdir and restore again. If this database has writes of its own, move the workdir aside instead';
@@ -522,12 +522,16 @@ class Follower implements LogFollower {
     this.#counts.gaps++;
     this.#lastError = message;
     const fields = { target: this.#store.location, message };
-    if (!isOfRestore(this.#options.originNote?.read()?.forkPoint))
+    if (!this.#isRestored())
       this.#env.log.write('warn', 'change log has a gap; a new full backup follows', fields);
     else
       this.#env.log.write('info', 'restored database begins a new change log', {
         target: fields.target,
       });
+  }
+
+  #isRestored(): boolean {
+    return isOfRestore(this.#options.originNote?.read()?.forkPoint);
   }
 
   #writerParts(): WriterParts {

@@ -207,9 +207,8 @@ export class Ingester {
     const { move = false, verify = true, signal } = checkRequest(paths, options);
     signal?.throwIfAborted();
     const { env, tree } = this.#host;
-    this.#host.writeQueueOrThrow();
-    if (paths.length + replaced.length === 0)
-      return { tables: [], seq: this.#host.writeQueueOrThrow().lastSeq, leftBehind: [] };
+    const { lastSeq } = this.#host.writeQueueOrThrow();
+    if (paths.length + replaced.length === 0) return { tables: [], seq: lastSeq, leftBehind: [] };
     // The paths are resolved now, but reported as the caller spelled them.
     const given = [...paths];
     const firstNumber = tree.reserveFileNumbers(given.length);
@@ -410,8 +409,7 @@ export class Ingester {
 
   /** True if no table has an entry in the ranges, or a range tombstone that may reach into them. */
   #isVacant(ranges: readonly EncodedRange[]): boolean {
-    const state = this.#host.state();
-    if (state === undefined) throw new ClosedError('ingest');
+    const state = this.#state();
     const deleting = state.tree.version.levels.flat().filter((meta) => meta.rangeTombstones > 0);
     const isUsed = (range: EncodedRange): boolean =>
       deleting.some((meta) => rangesMeet(meta, range)) ||
@@ -425,11 +423,17 @@ export class Ingester {
     }
   }
 
-  #isInMemory(ranges: readonly EncodedRange[]): boolean {
+  #state(): ReadState {
     const state = this.#host.state();
     if (state === undefined) throw new ClosedError('ingest');
-    const memtables: LoggedMemtable[] = [state.active, ...state.sealed];
-    return memtables.some((memtable) => ranges.some((range) => hasKeyIn(memtable, range)));
+    return state;
+  }
+
+  #isInMemory(ranges: readonly EncodedRange[]): boolean {
+    const { active, sealed } = this.#state();
+    return [active, ...sealed].some((memtable) =>
+      ranges.some((range) => hasKeyIn(memtable, range)),
+    );
   }
 }
 

@@ -13,8 +13,8 @@ import type { WriteWaiters } from './write-waiters.js';
 
 /** The parts of the write queue that a rotation uses. write-queue.ts describes them. */
 interface RotatedQueue {
-  active(): LoggedMemtable;
-  lostLog(): number | undefined;
+  readonly active: LoggedMemtable;
+  readonly lostLog: number | undefined;
   activate(next: LoggedMemtable): void;
   untilUnblocked(): Promise<void> | undefined;
   commitForMore(): void;
@@ -72,19 +72,19 @@ export class Rotator {
     memtable,
     onRotated,
   }: RotateOptions): Promise<boolean> {
-    const active = memtable ?? this.#queue.active();
+    const active = memtable ?? this.#queue.active;
     const attempt = async (): Promise<boolean> => {
-      if (this.#queue.lostLog() === undefined) this.#queue.commitForMore();
-      if (this.#queue.active() !== active) return true;
+      if (this.#queue.lostLog === undefined) this.#queue.commitForMore();
+      if (this.#queue.active !== active) return true;
       // Recovery would miss a lost WAL segment even if it was empty, until a flush removes it from the manifest.
-      if (active.isEmpty() && memtable === undefined && active.logNumber !== this.#queue.lostLog())
+      if (active.isEmpty() && memtable === undefined && active.logNumber !== this.#queue.lostLog)
         return true;
       if (!this.#host.mayRotate(true)) return false;
       const prepared = this.#host.logs.untilNextLog();
       if (prepared !== undefined) return prepared.then(() => this.#registrations.after(attempt));
       if (sealsValues) this.#valueLog.seal();
       const registration = this.#activate(this.#host.nextMemtable(0, 0));
-      onRotated?.(this.#queue.active().logNumber);
+      onRotated?.(this.#queue.active.logNumber);
       const error = await registration.done;
       if (error !== undefined) throw nothingWritten(error);
       return true;
