@@ -121,3 +121,35 @@ it('takes days and times as the bounds of an index on JSON rows', async () => {
   });
   expect((await ui.page(query)).rows.map(({ key }) => key)).toEqual(['e2', 'e3']);
 });
+
+it.each([
+  ['2026-01-01 HH:00:00Z', '2026-01-01 11:00:00Z', '2026-01-01T15:00:00+01:00'],
+  ['2026-01-01 HH:00:00+00', '2026-01-01 12:00:00Z', '2026-01-01 14:00:00Z'],
+  ['2026-01-01THH:00:00+00:00', '2026-01-01 12:00:00Z', '2026-01-01 14:00:00Z'],
+  ['2026-01-01THH:00:00+02:00', '2026-01-01T11:00:00+02:00', '2026-01-01T13:00:00+02:00'],
+])('compares the bounds of an index with JSON times of the form %s', async (form, from, below) => {
+  const { db, ui } = await start();
+  const events = await db.define<string, object>('events', { valueEncoding: 'json' });
+  await events.index('byTime', { fields: ['log.at'] });
+  for (const hour of ['10', '12', '14'])
+    await events.put(`h${hour}`, { log: { at: form.replace('HH', hour) } });
+  const { rows } = await ui.page(queryOf(['events'], { index: 'byTime', from, below }));
+  expect(rows.map(({ key }) => key)).toEqual(['h12']);
+});
+
+it('finds an indexed text whose line breaks the table shows as arrows', async () => {
+  const { rows, keysOf } = await start();
+  await rows.index('byField', { fields: ['field'] });
+  const fields = { unix: 'a\nb', windows: 'c\r\nd', arrow: 'e↵f', other: 'e\nf' };
+  for (const [key, field] of Object.entries(fields)) await rows.put(key, { field });
+  expect(await keysOf({ index: 'byField', values: ['a↵b'] })).toEqual(['unix']);
+  expect(await keysOf({ index: 'byField', values: ['c↵d'] })).toEqual(['windows']);
+  expect(await keysOf({ index: 'byField', values: ['e↵f'] })).toEqual(['arrow']);
+});
+
+it('does not find every row with a 5 in a search for 5n', async () => {
+  const { rows, keysOf } = await start();
+  const fields = { bigint: 5n, longer: -15n, number: 5, other: 51n, text: '45nm', word: 'at 5' };
+  for (const [key, field] of Object.entries(fields)) await rows.put(key, { field });
+  expect(await keysOf({ text: '5n' })).toEqual(['bigint', 'longer', 'text']);
+});
