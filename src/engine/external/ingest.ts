@@ -390,7 +390,10 @@ export class Ingester {
     }
   }
 
-  /** Records an ingest in the change history. If watchers may hold positions, a new WAL segment separates those before it from later ones. */
+  /**
+   * Records an ingest in the change history. If watchers may hold positions, a new WAL segment separates those before
+   * it from later ones.
+   */
   async #beginInHistory(queue: IngestQueue, ingest: Omit<PendingIngest, 'log'>): Promise<void> {
     const { history } = this.#host.core;
     const pending: PendingIngest = { ...ingest, log: undefined };

@@ -93,8 +93,8 @@ export class Rotator {
   }
 
   /**
-   * Seals the active memtable at once. It blocks the thread for a pending registration, and for a segment that is not prepared. Returns false if
-   * there is no room for another memtable yet. @throws IoError
+   * Seals the active memtable at once. It blocks the thread for a pending registration, and for a segment that is not
+   * prepared. Returns false if there is no room for another memtable yet. @throws IoError
    */
   rotate(): boolean {
     this.#queue.commitForMore();
