@@ -13,7 +13,7 @@ import type { DbParts } from './parts.js';
 import type { ReadState } from './read/read-view.js';
 import { DiskRoom } from './write/disk-room.js';
 import type { LoggedMemtable } from './write/logged-memtable.js';
-import { ValuePlacement } from './write/value-placement.js';
+import type { ValuePlacement } from './write/value-placement.js';
 import { WorkdirGuard } from './write/workdir-guard.js';
 import type { WriteQueueHost } from './write/write-queue-host.js';
 import { WriteQueue } from './write/write-queue.js';
@@ -33,6 +33,7 @@ export class WriteSide {
   constructor(
     parts: DbParts,
     fs: Fs,
+    placement: ValuePlacement,
     onSealed: (sealed: LoggedMemtable, next: LoggedMemtable) => void,
     onFlushed: (memtable: LoggedMemtable) => void,
   ) {
@@ -59,7 +60,7 @@ export class WriteSide {
       },
     ));
     const { valueLog, active, lastSeq, blockCache, hotKeys } = core;
-    const host = this.#queueHost(parts, onSealed);
+    const host = this.#queueHost(parts, placement, onSealed);
     this.queue = new WriteQueue(
       env,
       host,
@@ -77,11 +78,11 @@ export class WriteSide {
 
   #queueHost(
     parts: DbParts,
+    placement: ValuePlacement,
     onSealed: (sealed: LoggedMemtable, next: LoggedMemtable) => void,
   ): WriteQueueHost {
     const { core } = parts;
     const { background } = this;
-    const placement = new ValuePlacement(parts.options);
     const beginFlush = (): boolean =>
       this.queue.pausesToRotate() || (this.queue.rotate() && background.mustAwaitFlush());
     const room = new DiskRoom(core, background, () => parts.state() as ReadState, beginFlush);
