@@ -1,22 +1,32 @@
 /**
- * Ingests external tables into an open database atomically.
+ * Ingests external tables into an open database atomically. The tables bypass the WAL and the memtables, but their rows
+ * must take one place in the order of all writes, for readers, transactions and recovery alike. The ingest therefore
+ * holds the write queue while it assigns sequence numbers, and does the slow work before that.
+ *
+ *                                            |<------------- later writes wait -------------->|
+ *   sources --1--> placed --2--> flushed --3--> held --4, 5--> in the manifest --6--> visible --7--> done
+ *                    |              |            |             (commit point)
+ *                    +--------------+------------+--> on an error, the placed files are removed
  *
  * 1. A job verifies the files and places them durably in the workdir under new file numbers (ingest-job.ts).
  * 2. Memtables that overlap the tables are flushed while writes continue, which shortens step 4.
- * 3. The write queue is paused: earlier writes have their sequence numbers, and later ones wait. Earlier writes are made durable
- *    and visible, so that the ingest cannot survive a power loss that they do not.
- * 4. Overlapping memtables are flushed again. An ingested table can then go to any level without older data landing on top of it.
- * 5. The tables get sequence numbers above all others, their levels are chosen and claimed, and one manifest edit adds them all.
- *    Once the edit is durable, the tables are part of the current version, but not yet visible.
- * 6. In one turn of the event loop, the sequence numbers are published, the row cache is invalidated, open transactions learn of
- *    the ranges, and writes resume.
+ * 3. The write queue is held: earlier writes have their sequence numbers, and later ones wait. Earlier writes are made
+ *    durable and visible, so that the ingest cannot survive a power loss that they do not.
+ * 4. Overlapping memtables are flushed again. Reads prefer a memtable to any table, so an older row there would hide
+ *    the ingested one, and its later flush would put it above the ingested table.
+ * 5. The tables get sequence numbers above all others, and their levels are chosen and claimed, so that no compaction
+ *    writes into the same range. One manifest edit adds them all, which makes the ingest atomic. The tables are then
+ *    part of the current version, but readers ignore them, because their numbers are above the visible one.
+ * 6. In one synchronous step, the sequence numbers are published, the row cache is invalidated, open transactions learn
+ *    of the ranges, and writes resume.
  * 7. With `move`, the source files are removed.
  *
  * An abort through `signal` fails the ingest during step 1 and is ignored afterwards.
  *
- * After a crash before the edit is durable, the placed files are orphans that the next open removes, and the sources are
- * untouched. After a later crash the ingest has happened, though sources may remain. A failure undoes step 1, unless it is
- * unknown whether the edit is durable. The manifest is latched in that case, and the next open keeps or removes the files.
+ * After a crash before the edit is durable, the placed files are orphans that the next open removes, and the sources
+ * are untouched. After a later crash the ingest has happened, though sources may remain. If it is unknown whether the
+ * edit is durable, the manifest is latched, and the files stay for the next open to keep or remove. The write queue
+ * then fails too, because later writes could reuse the sequence numbers of the ingested rows.
  */
 import { assert } from '../../base/assert.js';
 import { compareBytes } from '../../base/bytes/bytes.js';
@@ -68,7 +78,7 @@ import type { RotateOptions } from '../write/write-queue-host.js';
 export interface IngestQueue {
   readonly lastSeq: number;
   readonly active: LoggedMemtable;
-  /** Begins another log. Resolves to false if there is no room for it yet. @throws IoError */
+  /** Begins a new WAL segment. Resolves to false if there is no room for it yet. @throws IoError */
   rotateLater(options: RotateOptions): Promise<boolean>;
   hold(): Promise<() => void>;
   sync(): Promise<void>;
@@ -89,8 +99,8 @@ export interface IngestHost {
     betweenCompactions<T>(work: () => T): Promise<T>;
   };
   /** @throws ClosedError, ReadOnlyError */
-  mustWrite(): IngestQueue;
-  /** undefined once closed. */
+  writeQueueOrThrow(): IngestQueue;
+  /** Returns the current memtables and tables, or undefined once the database is closed. */
   state(): ReadState | undefined;
   /** Flushes every memtable, also while the queue is held. */
   flush(): Promise<void>;
@@ -141,7 +151,7 @@ export class Ingester {
 
   async #ingestStamped(given: Omit<StampJob, 'kind' | 'directory' | 'target'>): Promise<void> {
     const { env, tree, core } = this.#host;
-    this.#host.mustWrite();
+    this.#host.writeQueueOrThrow();
     const fileNumber = tree.reserveFileNumbers(1);
     const target = tree.tablePath(fileNumber);
     const job: StampJob = { ...given, kind: 'stamp', directory: tree.workdir, target };
@@ -168,7 +178,7 @@ export class Ingester {
   ): Promise<IngestPlan> {
     const job = { sources, isLinked: true, isVerified: verifiesCopies, trustsSources: true };
     const run = async (): Promise<IngestPlan> => {
-      this.#host.mustWrite();
+      this.#host.writeQueueOrThrow();
       const placed = await placeSources(this.#host, job, undefined);
       let plan: IngestPlan;
       try {
@@ -184,7 +194,7 @@ export class Ingester {
     return this.#track(run());
   }
 
-  /** Resolves when none runs. */
+  /** Resolves when no ingest is running. */
   async drained(): Promise<void> {
     while (this.#running.size > 0) await Promise.all(this.#running);
   }
@@ -198,9 +208,8 @@ export class Ingester {
     const { move = false, verify = true, signal } = checkRequest(paths, options);
     signal?.throwIfAborted();
     const { env, tree } = this.#host;
-    this.#host.mustWrite();
-    if (paths.length + replaced.length === 0)
-      return { tables: [], seq: this.#host.mustWrite().lastSeq, leftBehind: [] };
+    const { lastSeq } = this.#host.writeQueueOrThrow();
+    if (paths.length + replaced.length === 0) return { tables: [], seq: lastSeq, leftBehind: [] };
     // The paths are resolved now, but reported as the caller spelled them.
     const given = [...paths];
     const firstNumber = tree.reserveFileNumbers(given.length);
@@ -258,10 +267,10 @@ export class Ingester {
   async #install(placed: readonly PlacedTable[], firstNumber: number): Promise<IngestPlan> {
     const ranges = placed.map(({ meta: { lower, upper } }) => ({ lower, upper }));
     if (this.#isInMemory(ranges)) await this.#host.flush();
-    const queue = this.#host.mustWrite();
+    const queue = this.#host.writeQueueOrThrow();
     const release = await queue.hold();
     try {
-      this.#host.mustWrite();
+      this.#host.writeQueueOrThrow();
       await queue.sync();
       if (this.#isInMemory(ranges)) await this.#host.flush();
       const plan = await this.#apply(placed, firstNumber, queue);
@@ -293,10 +302,10 @@ export class Ingester {
       : await this.#host.background().betweenCompactions(() => compaction.cutterOf(replaced));
     try {
       const cut = await cutter.run(salvage);
-      const queue = this.#host.mustWrite();
+      const queue = this.#host.writeQueueOrThrow();
       const release = await queue.hold();
       try {
-        this.#host.mustWrite();
+        this.#host.writeQueueOrThrow();
         await queue.sync();
         if (this.#isInMemory(replaced)) {
           throw new NokvError('NOKV_BUSY', 'Cannot replace a range: it has concurrent writes', {
@@ -381,7 +390,10 @@ export class Ingester {
     }
   }
 
-  /** Records an ingest in the change history. If watchers may hold positions, a new segment makes those before and after it differ. */
+  /**
+   * Records an ingest in the change history. If watchers may hold positions, a new WAL segment separates those before
+   * it from later ones.
+   */
   async #beginInHistory(queue: IngestQueue, ingest: Omit<PendingIngest, 'log'>): Promise<void> {
     const { history } = this.#host.core;
     const pending: PendingIngest = { ...ingest, log: undefined };
@@ -399,8 +411,7 @@ export class Ingester {
 
   /** True if no table has an entry in the ranges, or a range tombstone that may reach into them. */
   #isVacant(ranges: readonly EncodedRange[]): boolean {
-    const state = this.#host.state();
-    if (state === undefined) throw new ClosedError('ingest');
+    const state = this.#state();
     const deleting = state.tree.version.levels.flat().filter((meta) => meta.rangeTombstones > 0);
     const isUsed = (range: EncodedRange): boolean =>
       deleting.some((meta) => rangesMeet(meta, range)) ||
@@ -414,15 +425,21 @@ export class Ingester {
     }
   }
 
-  #isInMemory(ranges: readonly EncodedRange[]): boolean {
+  #state(): ReadState {
     const state = this.#host.state();
     if (state === undefined) throw new ClosedError('ingest');
-    const memtables: LoggedMemtable[] = [state.active, ...state.sealed];
-    return memtables.some((memtable) => ranges.some((range) => hasKeyIn(memtable, range)));
+    return state;
+  }
+
+  #isInMemory(ranges: readonly EncodedRange[]): boolean {
+    const { active, sealed } = this.#state();
+    return [active, ...sealed].some((memtable) =>
+      ranges.some((range) => hasKeyIn(memtable, range)),
+    );
   }
 }
 
-/** A key that was deleted counts, too. Entries that are not visible yet are not looked at. */
+/** True if the memtable has a visible entry in the range. Deletes and range deletes count too. */
 function hasKeyIn(logged: LoggedMemtable, { lower, upper }: EncodedRange): boolean {
   const { memtable } = logged;
   if (memtable.rangeTombstones.length > 0) {
