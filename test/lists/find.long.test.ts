@@ -176,3 +176,21 @@ it('fetches doubling chunks from a cluster, and takes no held snapshot', async (
   };
   await form.settled(run());
 });
+
+it('fetches smaller chunks of large rows from a cluster', async () => {
+  const form = await startClusterForm({ stores: [1] });
+  const run = async (): Promise<void> => {
+    const rows = await form.db.define<string, { n: number; text: string }>('rows', ENCODINGS);
+    const byN = await rows.index('n', { fields: ['n'] });
+    for (const { key, value } of putsOf(16, (n) => ({ n, text: 'x'.repeat(1_000_000) })))
+      await rows.put(key, value);
+    const sizes = vi.spyOn(ClusterScan.prototype, 'setPageRows');
+    onTestFinished(() => sizes.mockRestore());
+    for (const listed of [rows, byN]) {
+      sizes.mockClear();
+      expect((await listed.find({ limit: 3, filter: () => false })).examined).toBe(16);
+      expect(Math.max(...sizes.mock.calls.flat())).toBe(4);
+    }
+  };
+  await form.settled(run());
+});
