@@ -1,7 +1,9 @@
 /**
  * The rows of a list on a cluster. The first chunk has the size of the page, so a list without a filter sends the same requests as `page`.
- * Each further chunk is twice as large, which bounds both the round trips and the rows that are fetched in vain.
+ * Each further chunk is twice as large, which bounds both the round trips and the rows that are fetched in vain. Large rows
+ * make the chunks smaller, because a whole chunk is in memory at once.
  */
+import { MIB } from '../base/limits.js';
 import type { PagePlan } from '../paging/page-plan.js';
 import {
   CHUNK_ROWS_MAX,
@@ -25,11 +27,19 @@ export interface ChunkedScan {
 }
 
 type RowAt<R> = (at: number) => R | typeof SKIPPED;
+/** Returns a function that decodes the rows of a chunk. It passes any values that it fetches for them to `weigh`. */
+type Prepare<R> = (
+  chunk: readonly StoredRow[],
+  weigh: (value: Uint8Array | undefined) => void,
+) => RowAt<R> | Promise<RowAt<R>>;
+
+/** The size of a chunk's values at which its growth stops. It is estimated from the previous chunk. */
+const CHUNK_BYTES = 4 * MIB;
 
 export class ChunkSource<R extends ListedRow> implements RowSource<R> {
   readonly plan: PagePlan;
   readonly #scan: ChunkedScan;
-  readonly #prepare: (chunk: readonly StoredRow[]) => RowAt<R> | Promise<RowAt<R>>;
+  readonly #prepare: Prepare<R>;
   #chunkRows: number;
   /** The number of rows that the caller may still examine. */
   #left: number;
@@ -40,13 +50,8 @@ export class ChunkSource<R extends ListedRow> implements RowSource<R> {
   #ahead: StoredRow[] = [];
   #isLastChunk = false;
 
-  /** `prepare` returns a function that decodes the rows of a chunk, and must leave their stored keys unchanged. */
-  constructor(
-    scan: ChunkedScan,
-    plan: PagePlan,
-    maxRead: number,
-    prepare: (chunk: readonly StoredRow[]) => RowAt<R> | Promise<RowAt<R>>,
-  ) {
+  /** `prepare` must leave the stored keys of the rows unchanged. */
+  constructor(scan: ChunkedScan, plan: PagePlan, maxRead: number, prepare: Prepare<R>) {
     this.plan = plan;
     this.#scan = scan;
     this.#prepare = prepare;
@@ -69,11 +74,12 @@ export class ChunkSource<R extends ListedRow> implements RowSource<R> {
     this.#scan.setPageRows?.(wanted);
     const chunk = this.#ahead.concat(await this.#scan.take(wanted));
     this.#ahead = chunk.splice(size);
-    this.#rowAt = await this.#prepare(chunk);
+    let bytes = chunk.reduce((sum, { value }) => sum + value.length, 1);
+    this.#rowAt = await this.#prepare(chunk, (value) => void (bytes += value?.length ?? 0));
     this.#chunk = chunk;
     this.#at = 0;
     this.#isLastChunk = this.#ahead.length === 0;
-    this.#chunkRows = 2 * size;
+    this.#chunkRows = Math.max(1, Math.floor(size * Math.min(2, CHUNK_BYTES / bytes)));
     this.#left -= size;
   }
 

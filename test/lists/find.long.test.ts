@@ -1,6 +1,7 @@
 /** `find` and filtered counts on indexes and defined collections, and what they cost. test/conformance/lists.ts covers the options. */
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { openDb } from '../../src/api/open.js';
+import { ClusterScan } from '../../src/client/cluster-scan.js';
 import { newEnv } from '../api/fixture.js';
 import { intercept } from '../client/intercept.js';
 import { ENCODINGS, startClusterForm } from '../conformance/forms.js';
@@ -132,6 +133,30 @@ describe('an embedded find', () => {
       expect(pages.map(keysIn).sort()).toEqual(['k10000', 'k29999']);
     },
   );
+
+  it('shares each turn of the event loop with the other lists, and lets none of them starve', async () => {
+    const env = newEnv();
+    await using db = await openDb<string, number>(env, '/db', ENCODINGS);
+    await db.batch(putsOf(5000, (i) => i));
+    let [examined, isRunning] = [0, true];
+    const rowsByTurn: number[] = [];
+    const watchTurns = async (): Promise<void> => {
+      for (; isRunning; examined = 0)
+        await env.clock.nextTurn().then(() => rowsByTurn.push(examined));
+    };
+    const watching = watchTurns();
+    const filter = (): boolean => ++examined < 0;
+    const long = Array.from({ length: 10 }, () => db.find({ filter }).then(() => 'long'));
+    const short = Array.from({ length: 200 }, () => db.find({ filter, maxRead: 10 }));
+    let turnsOfShort = 0;
+    const shortOnes = Promise.all(short).then(() => ((turnsOfShort = rowsByTurn.length), 'short'));
+    expect(await Promise.race([...long, shortOnes])).toBe('short');
+    await Promise.all(long);
+    isRunning = false;
+    await watching;
+    expect(Math.max(...rowsByTurn)).toBeLessThanOrEqual(2000);
+    expect(turnsOfShort).toBeLessThan(20);
+  });
 
   it('leaves nothing open after its filter has thrown', async () => {
     await using db = await openDb(newEnv(), '/db');

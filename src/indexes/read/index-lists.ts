@@ -150,14 +150,20 @@ export class IndexLists {
     const open = async (index: LiveIndex): Promise<Opened<R>> => {
       const plan = planSearch(index.format, this.#search);
       const scan = reads.scan(plan.scan as ByteRange);
-      const source = new ChunkSource<R>(scan, plan, this.#search.maxRead, async (entries) => {
-        const keys = entries.map(({ value }) => this.#keys.rowKey(value));
-        const values = await getMany(keys);
-        return (at) => {
-          const [entry, key] = [entries[at] as (typeof entries)[0], keys[at] as Uint8Array];
-          return rowOf(index, joinedEntry(reads, entry, key, values[at])) ?? SKIPPED;
-        };
-      });
+      const source = new ChunkSource<R>(
+        scan,
+        plan,
+        this.#search.maxRead,
+        async (entries, weigh) => {
+          const keys = entries.map(({ value }) => this.#keys.rowKey(value));
+          const values = await getMany(keys);
+          for (const value of values) weigh(value);
+          return (at) => {
+            const [entry, key] = [entries[at] as (typeof entries)[0], keys[at] as Uint8Array];
+            return rowOf(index, joinedEntry(reads, entry, key, values[at])) ?? SKIPPED;
+          };
+        },
+      );
       await source.wait().catch((error: unknown) => {
         source.close();
         throw error;
