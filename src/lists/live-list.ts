@@ -60,6 +60,7 @@ export interface Subject {
 interface State {
   readonly rows: readonly Pick<ShownRow, 'storedKey' | 'bytes'>[];
   readonly ids: ReadonlySet<string>;
+  readonly cursor: string | undefined;
   /** The positions at which a matching row would enter the page. */
   readonly window: UserRange;
   readonly positionsOf: PositionsOf;
@@ -204,7 +205,7 @@ export class LivePages implements LiveList<unknown, unknown> {
     }
   }
 
-  /** Reads the page, and delivers it if its rows differ. Returns false after a failure that will pass. */
+  /** Reads the page, and delivers it if it differs. Returns false after a failure that will pass. */
   async #readOnce(): Promise<boolean> {
     const kept: SharedChange[] = (this.#kept = []);
     this.#keptBytes = 0;
@@ -231,7 +232,12 @@ export class LivePages implements LiveList<unknown, unknown> {
     const [previous, { page, state }] = [this.#state, read];
     this.#state = state;
     this.#awaitExpiry(state.expiresAt);
-    if (previous === undefined || !haveSameRows(previous, state))
+    // A rebuild of the index keeps the rows, but invalidates the cursor that the consumer holds.
+    if (
+      previous === undefined ||
+      previous.cursor !== state.cursor ||
+      !haveSameRows(previous, state)
+    )
       this.#waiters.shift()?.resolve({ done: false, value: page });
     if (kept.some((change) => this.#matters(change, state))) this.#isStale = true;
     return true;
@@ -286,13 +292,12 @@ async function readPage(
   let { start, end } = keyRangeOf(plan.scan);
   if (last !== undefined && plan.isReverse) start = last;
   else if (last !== undefined) end = successorOf(last);
+  // A row may later be added behind a full page without a new state, so a full page has a cursor even at the end of the range.
+  const cursor = last && encodeCursor(plan, last);
   return {
-    page: {
-      rows: shown.map(({ key, value }) => ({ key, value })),
-      // A row may later be added behind a full page without a new state, so a full page has a cursor even at the end of the range.
-      cursor: last && encodeCursor(plan, last),
-    },
+    page: { rows: shown.map(({ key, value }) => ({ key, value })), cursor },
     state: {
+      cursor,
       rows: shown.map(({ storedKey, bytes }) => ({ storedKey, bytes })),
       ids: new Set(shown.map(({ storedKey }) => textOf(storedKey))),
       window: { start, end },

@@ -14,6 +14,11 @@ export interface Version {
   readonly leaving?: Rows;
 }
 
+interface State {
+  readonly rows: readonly Row[];
+  readonly cursor: string | undefined;
+}
+
 function isStateOf({ rows, leaving }: Version, query: Query, state: readonly Row[]): boolean {
   const staying = [...(leaving ?? [])].filter(([key]) => state.some((row) => row.key === key));
   return isDeepStrictEqual(state, firstPageOf(new Map([...rows, ...staying]), query));
@@ -29,13 +34,14 @@ export class FollowedList {
   /** The oldest version that the last state can belong to. */
   #version: number;
   #shown: readonly Row[] | undefined;
+  #cursor: string | undefined;
   #failure: unknown;
 
   /** The caller keeps appending to `history`. The consumer awaits `pause` after each state. */
   constructor(
     query: Query,
     history: readonly Version[],
-    live: (signal: AbortSignal) => AsyncIterable<{ rows: readonly Row[] }>,
+    live: (signal: AbortSignal) => AsyncIterable<State>,
     pause: () => unknown,
   ) {
     [this.#query, this.#history, this.#version] = [query, history, history.length - 1];
@@ -45,11 +51,11 @@ export class FollowedList {
   }
 
   async #consume(
-    live: (signal: AbortSignal) => AsyncIterable<{ rows: readonly Row[] }>,
+    live: (signal: AbortSignal) => AsyncIterable<State>,
     pause: () => unknown,
   ): Promise<void> {
-    for await (const { rows } of live(this.#controller.signal)) {
-      this.#check(rows);
+    for await (const state of live(this.#controller.signal)) {
+      this.#check(state);
       await pause();
     }
     expect(this.#controller.signal.aborted, `${this.#name} has ended by itself`).toBe(true);
@@ -63,8 +69,11 @@ export class FollowedList {
     return firstPageOf(this.#history.at(-1)!.rows, this.#query);
   }
 
-  #check(rows: readonly Row[]): void {
-    expect(rows, `${this.#name} has repeated a state`).not.toEqual(this.#shown);
+  #check({ rows, cursor }: State): void {
+    expect([rows, cursor], `${this.#name} has repeated a state`).not.toEqual([
+      this.#shown,
+      this.#cursor,
+    ]);
     const state = plain(rows);
     const later = this.#history.slice(this.#version);
     const skipped = later.findIndex((version) => isStateOf(version, this.#query, state));
@@ -74,6 +83,7 @@ export class FollowedList {
       );
     this.#version += skipped;
     this.#shown = rows;
+    this.#cursor = cursor;
     this.states++;
   }
 

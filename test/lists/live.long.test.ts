@@ -13,7 +13,7 @@ import {
   startEmbedded,
   storedKey,
 } from '../conformance/forms.js';
-import { countReads, FORMS, isOpen, nextOf, testOn, type Ticket } from './tickets.js';
+import { countReads, FORMS, isOpen, keysIn, nextOf, testOn, type Ticket } from './tickets.js';
 
 const OPEN = { owner: 'bo', isOpen: true };
 const DONE = { done: true, value: undefined };
@@ -104,9 +104,12 @@ function testChanges(start: () => Promise<Form>): void {
       await others.put('t1', OPEN, { ttlMs: 3000 });
       const list = byOwner.live({ filter: isOpen, limit: 2 });
       expect([await nextOf(list), await nextOf(list)]).toEqual(['t0 t1', 't0 t2']);
-      let next = nextOf(list);
       await others.rebuild();
       await form.advance(1000);
+      // The rows are the same, but the rebuild has invalidated the cursor of the last state.
+      const { cursor } = (await list.next()).value!;
+      expect(keysIn(await byOwner.find({ filter: isOpen, cursor }))).toBe('t4 t6 t8');
+      let next = nextOf(list);
       await others.put('t1', OPEN);
       expect(await next).toBe('t0 t1');
       next = nextOf(list);
