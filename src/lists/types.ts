@@ -62,7 +62,7 @@ export interface LivePage<K = Uint8Array, V = Uint8Array> {
 export interface LiveList<K = Uint8Array, V = Uint8Array> extends AsyncIterableIterator<
   LivePage<K, V>
 > {
-  /** Returns the current page at the first call. Each later call waits until the rows or the cursor differ from those that it has last returned. */
+  /** Returns the current page at the first call. Each later call waits until the page differs from the one that it has last returned. */
   next(): Promise<IteratorResult<LivePage<K, V>, undefined>>;
   /** Ends the list, and with it any `for await` loop over it. */
   return(): Promise<IteratorResult<LivePage<K, V>, undefined>>;
