@@ -1,5 +1,6 @@
 /** How many frames a member sends. Each frame costs a system call, and often wakes the owner. */
 import { expect, it, vi } from 'vitest';
+import { openBytes } from '../../src/api/open-bytes.js';
 import { text } from '../engine/db-fixture.js';
 import { LocalMachine } from './local-machine.js';
 
@@ -89,4 +90,28 @@ it.each(['closes', 'loses its connection'])('stores the waiting writes if it %s'
   else end!.destroy();
   await machine.settled(Promise.all(writes));
   expect(await machine.settled(other.db.add('count', 0))).toBe(3);
+});
+
+it('sends the waiting writes when its thread exits, and lets no later write wait', async () => {
+  const machine = new LocalMachine();
+  const member = machine.start();
+  const hooks = new Set<() => void>();
+  const onExit = (hook: () => void) => (hooks.add(hook), () => void hooks.delete(hook));
+  Object.assign(member.env.executor, { onExit });
+  const db = await openBytes(member.env, '/db', { multiProcess: true });
+  await machine.quiet();
+  const frames = vi.spyOn(member.end!, 'write').mock.calls;
+  const writes = [db.add('count', 1)];
+  await endCallback();
+  writes.push(db.add('count', 1));
+  await endCallback();
+  expect(frames.length).toBe(1);
+  for (const hook of hooks) hook();
+  expect(frames.length).toBe(2);
+  writes.push(db.add('count', 1));
+  await endCallback();
+  expect(frames.length).toBe(3);
+  expect(await machine.settled(Promise.all(writes))).toEqual([1, 2, 3]);
+  await machine.settled(db.close());
+  expect(hooks.size).toBe(0);
 });
