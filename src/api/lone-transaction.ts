@@ -20,7 +20,6 @@ import { KIND_DELETE, KIND_PUT, NO_EXPIRY } from '../engine/entry.js';
 import { FAMILY_DEFAULT } from '../engine/key.js';
 import type { DbParts } from '../engine/parts.js';
 import type { ReadState } from '../engine/read/read-view.js';
-import { conflictOn } from '../engine/shown-key.js';
 import type { Oracle } from '../engine/txn/oracle.js';
 import type { Reservation } from '../engine/txn/reservation.js';
 import type { StandIn } from '../engine/txn/run.js';
@@ -188,38 +187,37 @@ export class LoneTransaction implements StandIn {
     const mayCommit = this.#isLone && isIdle(this.#queue) && this.#oracle.isIdle;
     if (!mayCommit || this.#writes.length === 0) return this.#promoted().conclude(options);
     this.#parts.unqueued.lone = undefined;
-    return (this.#outcome = this.#commit());
+    const outcome = this.#commit();
+    return this.#real?.conclude(options) ?? (this.#outcome = outcome);
   }
 
   async #ended(): Promise<void> {
     await this.#outcome;
   }
 
+  /** Promotes the stand-in instead if the batch has to wait, because the renewal of a lock may then pass it. */
   async #commit(): Promise<void> {
     const { counters } = this.#oracle;
     const { key, options } = this.#parts;
+    counters.started++;
     try {
-      await this.#queue.writeBatch(this.#writes, key, options.durability, {
-        validate: () => this.#validate(),
+      const written = this.#queue.tryBatch(this.#writes, key, options.durability, {
         placed: (lastSeq) => void (this.#commitSeq = lastSeq),
       });
+      if (written === undefined) {
+        // The real transaction counts itself.
+        counters.started--;
+        this.#parts.unqueued.lone = this;
+        return this.promote();
+      }
+      await written;
       counters.committed++;
     } catch (error) {
       this.#commitSeq = 0;
       this.#failure = error;
       counters.failed++;
       throw error;
-    } finally {
-      counters.started++;
     }
-  }
-
-  /** If the batch stalls, later writes stay behind it, except for the renewal of a lock. Its key is unknown, so that is a conflict. */
-  #validate(): void {
-    const { lastSeq } = this.#queue;
-    if (lastSeq === this.#lastSeq) return;
-    this.#oracle.counters.conflicts++;
-    throw conflictOn(undefined, { reason: 'history', startTs: this.#lastSeq, conflictTs: lastSeq });
   }
 
   hasFailedWith(error: unknown): boolean {
