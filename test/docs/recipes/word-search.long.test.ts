@@ -97,6 +97,15 @@ describe.each([
   );
 
   it(
+    'finds a word in capitals, even if its letters have several lower-case forms',
+    scenario(async ({ save, idsOf }) => {
+      await save('a', 'Straße kapı ΟΔΟΣ:ΑΘΗΝΑΣ');
+      for (const query of ['STRASSE', 'straße', 'STRAẞE', 'KAPI', 'οδός', 'ΟΔΟΣ'])
+        expect(await idsOf(query), query).toEqual(['a']);
+    }),
+  );
+
+  it(
     'refuses an article with too many words, and keeps its earlier text',
     scenario(async ({ save, idsOf }) => {
       const words = (count: number) => Array.from({ length: count }, (_, i) => `w${i}`).join(' ');
