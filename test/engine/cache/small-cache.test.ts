@@ -51,7 +51,12 @@ describe('the note cache-small', () => {
     getRandomRows(opened, GETS);
     expect(diagnose(opened)).toMatchObject({
       is_healthy: true,
-      findings: [{ id: 'cache-small', evidence: [expect.stringContaining('cache of 1')] }],
+      findings: [
+        {
+          id: 'cache-small',
+          evidence: [expect.stringMatching(/cache of 1.*half as much memory again/)],
+        },
+      ],
     });
     expect(diagnose(opened, { uptime_ms: 86_400_000 }).findings).toEqual([]);
   });
