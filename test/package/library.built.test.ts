@@ -44,7 +44,7 @@ const sourcesOf = (files: readonly string[]): string[] =>
 
 /** The folders below `src` that the embedded database consists of. */
 const EMBEDDED =
-  /^(requests|index\.ts$|(api|backup|base|encoding|engine|env|locks|indexes|paging|views|log)\/)/;
+  /^(requests|index\.ts$|(api|backup|base|encoding|engine|env|locks|lists|indexes|paging|views|log)\/)/;
 /** The files in those folders that concern a cluster or the Redis gateway. */
 const OF_CLUSTER = /^(engine\/region|env\/(net|x509))\/|cluster|raft|redis|lua|script-tools/;
 /** Those of them that an embedded database needs too. */

@@ -129,7 +129,9 @@ it.each([
   ['2026-01-01THH:00:00+02:00', '2026-01-01T11:00:00+02:00', '2026-01-01T13:00:00+02:00'],
 ])('compares the bounds of an index with JSON times of the form %s', async (form, from, below) => {
   const { db, ui } = await start();
-  const events = await db.define<string, object>('events', { valueEncoding: 'json' });
+  const events = await db.define<string, { log: { at: string } }>('events', {
+    valueEncoding: 'json',
+  });
   await events.index('byTime', { fields: ['log.at'] });
   for (const hour of ['10', '12', '14'])
     await events.put(`h${hour}`, { log: { at: form.replace('HH', hour) } });

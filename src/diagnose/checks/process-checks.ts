@@ -93,7 +93,7 @@ const repeatedMisses: Rule['evidence'] = (at) => {
     misses >= REPEATED_MISSES_SHARE_MIN * gets &&
     misses >= (REPEATED_MISSES_PER_SECOND_MIN * at('uptime_ms')) / 1000 &&
     `about ${formatPercent(Math.min(misses, gets), gets)} of ${formatCountOf(gets, 'get')} since the start missed ` +
-      `the cache of ${formatBytes(at('cache.block.budgetBytes'))}, and half as much memory again would have served them`
+      `the cache of ${formatBytes(at('cache.block.budgetBytes'))}, and a larger one would have served them`
   );
 };
 

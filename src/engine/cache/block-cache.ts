@@ -94,8 +94,8 @@ export interface BlockCacheStats {
   readonly rejected: number;
   readonly chunksMoved: number;
   /**
-   * An estimate of the gets that missed the full cache, and that half as much memory again would have served. It is based on the
-   * gets that read a block which an earlier get had recently read. Scans do not count.
+   * An estimate of the gets that missed the full cache, and that a cache of up to about eight times the size would have served. It
+   * is based on a sample of the gets that read a block which an earlier get had read. Scans do not count.
    */
   readonly repeatedMisses?: number;
   readonly resident: ResidencyStats;

@@ -22,6 +22,8 @@ const FITTING_SHARE = 0.6;
 const DEMAND_MIN = 1.5;
 /** One missed block is remembered for this many bytes of the cache. With blocks of 8 KiB, they would fill half of it. */
 const BYTES_PER_GHOST = 16 * KIB;
+/** `repeatedMisses` follows one block in this many, so that its list of ghosts reaches this many times as far back. */
+const SAMPLE_PERIOD = 16;
 
 export class RowPreference {
   /** If true, a lookup that caches its row does not count as a use of its block. */
@@ -37,6 +39,8 @@ export class RowPreference {
   readonly #chunkBytes: number;
   /** The blocks that the latest lookups have missed. */
   readonly #missed: GhostList;
+  /** The sampled blocks that lookups have missed. */
+  readonly #sampled: GhostList;
   /** The lookups of the current period, and those among them that have hit a cached block. */
   #lookups = 0;
   #blockHits = 0;
@@ -49,6 +53,7 @@ export class RowPreference {
     this.#rows = rows;
     this.#chunkBytes = chunkBytes;
     this.#missed = new GhostList(budgetBytes / BYTES_PER_GHOST);
+    this.#sampled = new GhostList(budgetBytes / BYTES_PER_GHOST);
   }
 
   /** Counts a lookup that has found its row in a cached block. `chunks` is the number of all chunks, including those of the rows. */
@@ -62,13 +67,13 @@ export class RowPreference {
     const missed = this.#missed;
     const isImmediate = this.#justMissed.take(print);
     this.#justMissed.add(print);
-    if (missed.take(print)) {
-      this.#demand += this.#chunkBytes / (missed.capacity * blockBytes);
-      // Smaller blocks fill less than half of the cache, so each of their repeats stands for up to four.
-      if (isFull && !isImmediate)
-        this.repeatedMisses += Math.min(4, BYTES_PER_GHOST / 2 / blockBytes);
-    }
+    if (missed.take(print)) this.#demand += this.#chunkBytes / (missed.capacity * blockBytes);
     missed.add(print);
+    // The lowest bit of a fingerprint is always set.
+    if ((print >>> 1) % SAMPLE_PERIOD === 0) {
+      if (this.#sampled.take(print) && isFull && !isImmediate) this.repeatedMisses += SAMPLE_PERIOD;
+      this.#sampled.add(print);
+    }
     if (++this.#lookups === PERIOD_LOOKUPS) this.#decide(chunks);
   }
 

@@ -11,13 +11,13 @@ const ROWS = 4000;
 const GETS = 80_000;
 const keyOf = (i: number): string => `row:${String(i).padStart(6, '0')}`;
 
-/** The rows take about 2 MiB, in two tables that overlap. */
-async function openLoaded(cacheBytes: number): Promise<OpenedDb> {
+/** The default rows take about 2 MiB, in two tables that overlap. */
+async function openLoaded(cacheBytes: number, rows = ROWS): Promise<OpenedDb> {
   const opened = await openForTest({ cacheBytes });
   const value = 'x'.repeat(500);
   for (const half of [0, 1]) {
     await opened.db.batch(
-      Array.from({ length: ROWS / 2 }, (_, i) => ({
+      Array.from({ length: rows / 2 }, (_, i) => ({
         type: 'put',
         key: keyOf(2 * i + half),
         value,
@@ -54,11 +54,17 @@ describe('the note cache-small', () => {
       findings: [
         {
           id: 'cache-small',
-          evidence: [expect.stringMatching(/cache of 1.*half as much memory again/)],
+          evidence: [expect.stringMatching(/cache of 1.*a larger one would have served/)],
         },
       ],
     });
     expect(diagnose(opened, { uptime_ms: 86_400_000 }).findings).toEqual([]);
+  });
+
+  it('appears if the data is many times as large as the cache', async () => {
+    const opened = await openLoaded(MIB, 10 * ROWS);
+    getRandomRows(opened, GETS, 10 * ROWS);
+    expect(diagnose(opened).findings).toMatchObject([{ id: 'cache-small' }]);
   });
 
   it('does not count the misses of a cache that is still filling', async () => {
