@@ -22,14 +22,16 @@ export const FAULT_KINDS = [
   'lose', // A disk is lost: one in a run, or one after another if an operator replaces them.
   'members', // An operator transfers leadership, and removes, adds and replaces peers.
   'migrate', // The cluster begins as an embedded database, whose migration is interrupted and sometimes rolled back.
-  'pd', // The cluster has several regions and a PD, which suffers faults too. Without this kind, every cluster has one region.
+  // The cluster has several regions and a PD, which suffers faults too. Without this kind, every cluster has one region.
+  'pd',
   'blackout', // All nodes die while commits are in flight. The stores return first, and PD some seconds later.
   'replies', // Replies to clients are lost, while a split moves the primary keys of their commits to a new region.
   'knobs', // The seed draws its own constants (hooks.ts), and deadlines expire at random during retries.
   'api', // The seed runs the workloads of api/ instead of the registers, the bank and the recorded transactions.
   'leap', // The clock of one store or PD member is days ahead for a while. Not together with `members`.
   'rebuild', // PD loses all its disks and starts again. Only in `api` seeds whose clocks are right.
-  'lasting', // The seed may end with a fault that never ends (check/service.ts), or with long outages (faults/outage-drills.ts).
+  // The seed may end with a fault that never ends (check/service.ts), or with long outages (faults/outage-drills.ts).
+  'lasting',
   'image', // Stores come back from older images of their disks, or with empty disks. Not together with `members`.
   'corrupt', // Bytes flip in the tables and value-log segments of one store. Not with an operator or a lost disk.
   'compact', // Operators run `nokv compact --cluster`, sometimes two at once, and interrupt it.
