@@ -12,12 +12,12 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
-import { bindImports } from './test/bind-imports.js';
-import { timeoutOf } from './test/depth.js';
-import { V8_FLAGS } from './test/v8-flags.js';
+import { bindImports } from './test/support/bind-imports.js';
+import { timeoutOf } from './test/support/depth.js';
+import { V8_FLAGS } from './test/support/v8-flags.js';
 
 /**
- * The listed members are safe in a shared process. They change nothing in it, or test/setup.ts undoes the change after each file.
+ * The listed members are safe in a shared process. They change nothing in it, or test/support/setup.ts undoes the change after each file.
  * A test can use `process.exit` and `process.stdin` only in the text of a program that it spawns.
  */
 const NEEDS_OWN_PROCESS = [
@@ -72,8 +72,12 @@ function configOf([name, include]: [string, string[]]): TestProjectInlineConfigu
       isolate: name.endsWith('isolated'),
       // The flags would override the heap limits of real worker threads.
       execArgv: name.endsWith('unit') ? [...V8_FLAGS] : [],
-      globalSetup: isBuilt ? ['test/build.ts'] : [],
-      setupFiles: ['test/cpu-time.ts', 'test/equal-bytes.ts', 'test/setup.ts'],
+      globalSetup: isBuilt ? ['test/support/build.ts'] : [],
+      setupFiles: [
+        'test/support/cpu-time.ts',
+        'test/support/equal-bytes.ts',
+        'test/support/setup.ts',
+      ],
       // Without this cache, every project of every run would compile the sources again. An entry is named by the content of its source.
       experimental: { fsModuleCache: true },
       testTimeout: timeout,

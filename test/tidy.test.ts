@@ -77,9 +77,9 @@ const BANS: readonly Ban[] = [
   },
   {
     pattern: /\.skipIf\(|\.runIf\((?!has|IS_FULL\))|\bskip\(/,
-    where: /^test\/(?!tidy|requires)/,
+    where: /^test\/(?!tidy|support\/requires)/,
     instead:
-      'runIf with a condition of test/requires.ts, which fails in CI, or with IS_FULL of test/depth.ts',
+      'runIf with a condition of test/support/requires.ts, which fails in CI, or with IS_FULL of test/support/depth.ts',
   },
   { pattern: /@ts-(ignore|nocheck)/, where: /^(src|test)\/(?!tidy)/, instead: 'fix the type' },
   { pattern: /\bas any\b|: any\b|<any>/, where: /^src\//, instead: 'name the type, or unknown' },
@@ -247,6 +247,23 @@ describe('the subfolders of engine, raftstore and redis', () => {
         (found[from] ??= []).push(basename(to));
     }
     expect(found).toEqual(MUTUAL_IMPORTS);
+  });
+});
+
+describe('the folders of test', () => {
+  it('mirror those of src, or the testing page explains them', () => {
+    const foldersOf = (parent: string) =>
+      readdirSync(join(ROOT, parent), { withFileTypes: true })
+        .filter((entry) => entry.isDirectory())
+        .map((entry) => entry.name);
+    const section = /^## Where a test lives$([^]*?)^## /m.exec(
+      read('docs/internals/testing.md'),
+    )![1]!;
+    const unexplained = (parent: string, other: string) =>
+      foldersOf(parent).filter(
+        (name) => !foldersOf(other).includes(name) && !section.includes(`\`${parent}/${name}\``),
+      );
+    expect([unexplained('test', 'src'), unexplained('src', 'test')]).toEqual([[], []]);
   });
 });
 

@@ -109,7 +109,7 @@ const operations = flags.operations
 mustBeThere();
 register();
 const { Cluster } = await import('../lib/cluster.ts');
-const { freePorts } = await import('../../test/port-blocks.ts');
+const { freePorts } = await import('../../test/support/port-blocks.ts');
 const HERE = fileURLToPath(new URL('.', import.meta.url));
 const IDS = [1, 2, 3];
 const base = mkdtempSync(join(tmpdir(), 'nokv-bench-'));

@@ -6,7 +6,7 @@ import type { Topology, TopologyPd } from '../../src/config/topology.js';
 import { newTopology, writeTopology } from '../../src/config/topology-file.js';
 import { freePorts as freePortsFrom } from '../../src/env/node-processes.js';
 import { pdStoreId } from '../../src/rpc/pd-region.js';
-import { freePorts } from '../../test/port-blocks.js';
+import { freePorts } from '../../test/support/port-blocks.js';
 import { addressOf, HOST, NodeProxy } from './proxy.js';
 
 /** The root of this checkout. */

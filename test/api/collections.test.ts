@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Collection } from '../../src/api/row-calls.js';
 import { Prng } from '../../src/base/prng.js';
-import { seeds } from '../depth.js';
+import { seeds } from '../support/depth.js';
 import { openBytes, openTexts, prefixOf } from './fixture.js';
 
 interface User {

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { ConflictError } from '../../src/base/errors.js';
 import type { TypedClient } from '../../src/client/index.js';
-import { startCluster } from '../simulated-cluster.js';
+import { startCluster } from '../support/simulated-cluster.js';
 import { openBytes, openTexts } from './fixture.js';
 
 type Client = TypedClient<string, number>;

@@ -7,7 +7,7 @@ import { errorFromPlain, errorToPlain, hasCode, rangeError } from '../../src/bas
 import { connectWithEnv } from '../../src/client/index.js';
 import * as nokv from '../../src/index.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { startCluster } from '../simulated-cluster.js';
+import { startCluster } from '../support/simulated-cluster.js';
 import { newEnv } from './fixture.js';
 
 /** No string is among them, because the functions that take a path would create it. */

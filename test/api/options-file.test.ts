@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../src/base/errors.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { parseOptions, readOptions } from '../../src/api/options-file.js';
-import { createFile } from '../files.js';
+import { createFile } from '../support/files.js';
 
 /** The error of a text, or what it gave. */
 function failureOf(text: string): NokvError {

@@ -15,11 +15,11 @@ import { runBlocking } from '../../src/base/files/sync-steps.js';
 import { writeMode } from '../../src/engine/files/mode-file.js';
 import { randomSteps } from '../../src/sim/env/sim-executor.js';
 import { SMALL } from '../crash/simulation.js';
-import { seeds } from '../depth.js';
+import { seeds } from '../support/depth.js';
 import { flip } from '../engine/db-fixture.js';
 import { closingAfterTest } from '../engine/open-for-test.js';
-import { createFile } from '../files.js';
-import { expectError, rejectionOf } from '../outcomes.js';
+import { createFile } from '../support/files.js';
+import { expectError, rejectionOf } from '../support/outcomes.js';
 import { BACKUPS, envOn, openOn, restoredRows, rowsOf } from './backup-fixture.js';
 
 const value = (i: number, bytes: number): string => `${i}.`.repeat(bytes).slice(0, bytes);

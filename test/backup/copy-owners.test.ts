@@ -26,7 +26,7 @@ import { handOver } from '../../src/env/hand-over.js';
 import { repairWorkdir } from '../../src/transfer/salvage.js';
 import { realDisk } from '../env/real-disk.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { hasOptional, hasPosix } from '../requires.js';
+import { hasOptional, hasPosix } from '../support/requires.js';
 import { BACKUPS, openOn, restoredRows, rowsOf } from './backup-fixture.js';
 import { drive } from './log/log-fixture.js';
 

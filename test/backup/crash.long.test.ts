@@ -14,7 +14,7 @@ import { type CrashPolicy, LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js'
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { sampler } from '../crash/sampler.js';
 import { fingerprint, SMALL } from '../crash/simulation.js';
-import { stride } from '../depth.js';
+import { stride } from '../support/depth.js';
 import { filesBelow } from '../engine/db-fixture.js';
 import {
   BACKUPS,

@@ -11,7 +11,7 @@ import {
 import { verifyWith } from '../../src/backup/verify-backups.js';
 import { IoError, LockedError } from '../../src/base/errors.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
-import { createFile } from '../files.js';
+import { createFile } from '../support/files.js';
 import { BACKUPS, openOn, restoredRows, rowsOf, TARGET_KINDS } from './backup-fixture.js';
 import { drive } from './log/log-fixture.js';
 

@@ -8,7 +8,7 @@ import { verifyWith } from '../../src/backup/verify-backups.js';
 import { SILENT_LOG } from '../../src/base/env.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { hasLinux } from '../requires.js';
+import { hasLinux } from '../support/requires.js';
 
 it.runIf(hasLinux())(
   'more hung targets than pool threads delay no write and no other backup',

@@ -26,7 +26,7 @@ import { replaceFiles } from '../../src/env/private-files.js';
 import { repairWorkdir } from '../../src/transfer/salvage.js';
 import { realDisk } from '../env/real-disk.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { hasOptional, hasPosix } from '../requires.js';
+import { hasOptional, hasPosix } from '../support/requires.js';
 
 const modeOf = (path: string): number => statSync(path).mode & 0o777;
 

@@ -5,7 +5,7 @@ import { END_OF_ROWS, LogOverlay } from '../../src/backup/restore/log-overlay.js
 import { partsOf, type RestoreTable } from '../../src/backup/restore/restore-parts.js';
 import { rowName } from '../../src/base/rows/row-name.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
-import { utf8 } from '../utf8.js';
+import { utf8 } from '../support/utf8.js';
 
 const family = FAMILY_DEFAULT;
 

@@ -5,7 +5,7 @@ import { listWith } from '../../src/backup/list-backups.js';
 import { verifyWith } from '../../src/backup/verify-backups.js';
 import { KEEP_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import { flip } from '../engine/db-fixture.js';
-import { createFile, overwrite } from '../files.js';
+import { createFile, overwrite } from '../support/files.js';
 import { BACKUPS, openOn, restoredRows, rowsOf } from './backup-fixture.js';
 
 const LARGE = { memtableBytes: 1 << 20, valueLogFileBytes: 65_536 };

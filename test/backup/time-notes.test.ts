@@ -9,7 +9,7 @@ import { open } from '../../src/index.js';
 import { readTimeNote } from '../../src/backup/time-notes.js';
 import { LAST_BACKUP_NAME, LAST_CHECKPOINT_NAME } from '../../src/engine/files/file-names.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
-import { hasPosix } from '../requires.js';
+import { hasPosix } from '../support/requires.js';
 import { BACKUPS, openOn } from './backup-fixture.js';
 import { drive } from './log/log-fixture.js';
 

@@ -18,7 +18,7 @@ import { Scan } from '../../src/engine/read/scan.js';
 import { TurningCursor } from '../../src/engine/read/turning-cursor.js';
 import { TxnCursor } from '../../src/engine/txn/txn-cursor.js';
 import { newEnv } from '../api/fixture.js';
-import { wrapMethod } from '../patch.js';
+import { wrapMethod } from '../support/patch.js';
 
 setFlagsFromString('--expose-gc');
 setFlagsFromString('--allow-natives-syntax');

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { claimCluster, emptyCluster } from '../../src/bench/claimed-cluster.js';
 import { KEYS_MAX, makeKeys, RecordFinder, RecordHash } from '../../src/bench/keys.js';
-import { startCluster } from '../simulated-cluster.js';
+import { startCluster } from '../support/simulated-cluster.js';
 
 const [HASHED, ORDERED] = [makeKeys(3, 'hashed'), makeKeys(3, 'ordered')];
 

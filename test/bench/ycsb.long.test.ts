@@ -18,7 +18,7 @@ import { parseWorkloads } from '../../src/bench/workloads.js';
 import { type YcsbRun, besideWorkdir, runHere, runYcsb } from '../../src/bench/ycsb.js';
 import { ProcessMeter } from '../../src/env/process-meter.js';
 import { open } from '../../src/index.js';
-import { IS_FULL } from '../depth.js';
+import { IS_FULL } from '../support/depth.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { row, settings } from './fixtures.js';
 

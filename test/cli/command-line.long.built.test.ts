@@ -11,8 +11,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { nokv } from './in-thread.js';
-import { ROOT, runNode, nokv as spawnNokv } from './spawn.js';
+import { nokv } from '../commands/support/in-thread.js';
+import { ROOT, runNode, nokv as spawnNokv } from '../commands/support/spawn.js';
 
 interface Manifest {
   readonly commands: Record<string, ManifestCommand>;

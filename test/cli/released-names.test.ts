@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { SHARED_VARIABLES } from '../../src/cli/flags/variables.js';
-import { ROOT } from './spawn.js';
+import { ROOT } from '../commands/support/spawn.js';
 
 /**
  * The commands of release 880dfc0, each followed by its flags as `name[/char][=VARIABLE]`. The variable is NOKV_ plus the name in

@@ -1,6 +1,6 @@
 /** The command line for a user whose shell is unknown: a user id that the passwd file does not list, and any user of Windows. */
 import { expect, it } from 'vitest';
-import { nokv } from './spawn.js';
+import { nokv } from '../commands/support/spawn.js';
 
 const PRELOAD = `const os = process.getBuiltinModule('node:os');
 delete process.env.HOME;

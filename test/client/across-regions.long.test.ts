@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { ClusterClient } from '../../src/client/index.js';
 import { reachCluster } from '../../src/client/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
-import { FOUR_REGIONS, startCluster } from '../simulated-cluster.js';
+import { FOUR_REGIONS, startCluster } from '../support/simulated-cluster.js';
 
 const text = (bytes: Uint8Array | undefined): string =>
   bytes === undefined ? '-' : Buffer.from(bytes).toString();

@@ -1,5 +1,5 @@
 import { describeAwaitedStore } from '../conformance/awaited-store.js';
-import { FakeCluster } from './fake-cluster.js';
+import { FakeCluster } from './support/fake-cluster.js';
 
 describeAwaitedStore('ClusterClient', async () => {
   const cluster = await new FakeCluster(3).start();

@@ -4,10 +4,10 @@ import { Prng } from '../../src/base/prng.js';
 import type { ClusterClient } from '../../src/client/index.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
 import { SecuredWorld, SECRET } from '../node/access/secured-world.js';
-import { SimulatedCluster, timesOf } from '../simulated-cluster.js';
-import { text } from '../utf8.js';
-import { FakeCluster } from './fake-cluster.js';
-import { intercept } from './intercept.js';
+import { SimulatedCluster, timesOf } from '../support/simulated-cluster.js';
+import { text } from '../support/utf8.js';
+import { FakeCluster } from './support/fake-cluster.js';
+import { intercept } from './support/intercept.js';
 
 const fill = (db: ClusterClient, keys: Iterable<string>): Promise<void> =>
   db.batch(Array.from(keys, (key) => ({ type: 'put', key, value: 'v' })));

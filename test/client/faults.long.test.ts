@@ -3,8 +3,8 @@ import type { NokvError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import type { ClusterClient } from '../../src/client/cluster-client.js';
 import { connect } from '../../src/client/index.js';
-import { repetitions } from '../depth.js';
-import { CLIENT_HOST, draw, type Fate, FakeCluster, HOSTS } from './fake-cluster.js';
+import { repetitions } from '../support/depth.js';
+import { CLIENT_HOST, draw, type Fate, FakeCluster, HOSTS } from './support/fake-cluster.js';
 
 /** The outcome of a write, as its caller saw it. */
 interface Written {

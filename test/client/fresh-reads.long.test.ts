@@ -4,9 +4,9 @@ import { type ClusterClient, connectWithEnv } from '../../src/client/index.js';
 import { reachCluster } from '../../src/client/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import type { ReadSnapshot } from '../../src/rpc/messages/kv.js';
-import { FOUR_REGIONS, type SimulatedCluster, startCluster } from '../simulated-cluster.js';
-import { text } from '../utf8.js';
-import { intercept, keepSecondaryLock, refusal } from './intercept.js';
+import { FOUR_REGIONS, type SimulatedCluster, startCluster } from '../support/simulated-cluster.js';
+import { text } from '../support/utf8.js';
+import { intercept, keepSecondaryLock, refusal } from './support/intercept.js';
 
 /** More than the first page of a scan. */
 const ROWS = Array.from({ length: 150 }, (_, i) => `u${String(i).padStart(3, '0')}`);

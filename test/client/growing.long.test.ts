@@ -1,9 +1,9 @@
 /** A cluster starts with one region and splits it as it grows, without disturbing clients. */
 import { expect, it } from 'vitest';
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
-import { repetitions } from '../depth.js';
-import { startCluster, timesOf } from '../simulated-cluster.js';
-import { whileMoneyMoves } from './money.js';
+import { repetitions } from '../support/depth.js';
+import { startCluster, timesOf } from '../support/simulated-cluster.js';
+import { whileMoneyMoves } from './support/money.js';
 
 const text = (bytes: Uint8Array | undefined): string => Buffer.from(bytes ?? []).toString();
 

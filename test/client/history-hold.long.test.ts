@@ -7,8 +7,8 @@ import { reachCluster } from '../../src/client/reach-cluster.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import type { ReadSnapshot } from '../../src/rpc/messages/kv.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
-import { SimulatedCluster, timesOf } from '../simulated-cluster.js';
-import { text } from '../utf8.js';
+import { SimulatedCluster, timesOf } from '../support/simulated-cluster.js';
+import { text } from '../support/utf8.js';
 
 /** PD keeps a hold for a tenth of this time, which must exceed the gap between the reports of two stores. */
 const HISTORY_MS = 30_000;

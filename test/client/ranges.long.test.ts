@@ -5,7 +5,7 @@ import type { ClusterClient, TypedClient } from '../../src/client/index.js';
 import { clearedRange, clearRange } from '../../src/client/ranges.js';
 import type { Call, Result } from '../../src/rpc/messages/calls.js';
 import { openTexts } from '../api/fixture.js';
-import { FOUR_REGIONS, startCluster } from '../simulated-cluster.js';
+import { FOUR_REGIONS, startCluster } from '../support/simulated-cluster.js';
 
 type Client = TypedClient<string, number>;
 const TEXTS: object = { keyEncoding: 'utf8', valueEncoding: 'json' };

@@ -5,7 +5,7 @@ import type { Database } from '../../src/api/database.js';
 import { connectWithEnv } from '../../src/client/index.js';
 import { startJob } from '../../src/engine/jobs.js';
 import { ENCODINGS, storedKey } from '../conformance/forms.js';
-import { SimulatedCluster, timesOf } from '../simulated-cluster.js';
+import { SimulatedCluster, timesOf } from '../support/simulated-cluster.js';
 
 const TRIP_MS = 20;
 /** A call may have to wait for a periodic request between the nodes, so the fastest of several calls counts. */

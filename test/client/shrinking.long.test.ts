@@ -1,9 +1,9 @@
 /** Regions become one while others are split, under clients that notice nothing. */
 import { expect, it } from 'vitest';
 import { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
-import { repetitions } from '../depth.js';
-import { startCluster } from '../simulated-cluster.js';
-import { expectAllMoney, whileMoneyMoves } from './money.js';
+import { repetitions } from '../support/depth.js';
+import { startCluster } from '../support/simulated-cluster.js';
+import { expectAllMoney, whileMoneyMoves } from './support/money.js';
 
 const SEEDS = Array.from({ length: repetitions(1, 2) }, (_, i) => 203 + 2 * i);
 

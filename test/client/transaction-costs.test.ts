@@ -2,7 +2,7 @@
 import { expect, it, onTestFinished, vi } from 'vitest';
 import { PeerTransport } from '../../src/rpc/net/peer-transport.js';
 import { SimSocket } from '../../src/sim/net/socket.js';
-import { startCluster, timesOf } from '../simulated-cluster.js';
+import { startCluster, timesOf } from '../support/simulated-cluster.js';
 
 /** Returns the costs of one transaction that reads and writes a row in each of two regions, which one store leads. */
 async function costsOf(callers: number, rounds: number) {

@@ -24,10 +24,10 @@ import { FAMILY_REPLICATED_SYSTEM } from '../../src/engine/key.js';
 import { REPLICATED_SYSTEM_FAMILY } from '../../src/requests/families.js';
 import type { ClusterNode } from '../../src/node/store/node.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
-import { intercept, keepSecondaryLock, refusal } from '../client/intercept.js';
-import { patch } from '../patch.js';
-import { FOUR_REGIONS, SimulatedCluster, timesOf } from '../simulated-cluster.js';
-import { text } from '../utf8.js';
+import { intercept, keepSecondaryLock, refusal } from '../client/support/intercept.js';
+import { patch } from '../support/patch.js';
+import { FOUR_REGIONS, SimulatedCluster, timesOf } from '../support/simulated-cluster.js';
+import { text } from '../support/utf8.js';
 
 const times = timesOf(200, 10);
 const ACCOUNTS = Array.from('abcdefghijklmnopqrstuvwxyz', (letter) => `${letter}-account`);

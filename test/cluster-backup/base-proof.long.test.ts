@@ -11,8 +11,8 @@ import { withRestorer } from '../../src/cluster-backup/undo/restored-states.js';
 import type { ClusterNode } from '../../src/node/store/node.js';
 import { connectAndBackUp } from '../../src/cluster-backup/backup-cluster.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../src/engine/key.js';
-import { intercept, refusal } from '../client/intercept.js';
-import { timesOf } from '../simulated-cluster.js';
+import { intercept, refusal } from '../client/support/intercept.js';
+import { timesOf } from '../support/simulated-cluster.js';
 import { copyOf, FollowedWorld, put } from './followed-world.js';
 
 const times = timesOf(200, 10);

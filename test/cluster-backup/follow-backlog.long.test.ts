@@ -3,7 +3,7 @@ import { expect, it, onTestFinished, vi } from 'vitest';
 import { MIB } from '../../src/base/limits.js';
 import { DATA_FAMILIES } from '../../src/engine/key.js';
 import { ClusterDb } from '../../src/engine/region/cluster-db.js';
-import { timesOf } from '../simulated-cluster.js';
+import { timesOf } from '../support/simulated-cluster.js';
 import { FollowedWorld, type Rows, rowsOf } from './followed-world.js';
 
 const times = timesOf(200, 10);

@@ -2,8 +2,8 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { startJob } from '../../src/engine/jobs.js';
 import { Applier } from '../../src/raftstore/applier.js';
-import { intercept, refusal } from '../client/intercept.js';
-import { wrapMethod } from '../patch.js';
+import { intercept, refusal } from '../client/support/intercept.js';
+import { wrapMethod } from '../support/patch.js';
 import { FollowedWorld, STORE } from './followed-world.js';
 
 const FOLLOWER = '10.0.3.1';

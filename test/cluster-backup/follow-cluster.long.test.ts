@@ -11,8 +11,8 @@ import { timestampOf } from '../../src/base/time/timestamp.js';
 import type { Call, Result } from '../../src/rpc/messages/calls.js';
 import type { ClusterRecord } from '../../src/rpc/messages/cluster-record.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
-import { intercept, keepSecondaryLock } from '../client/intercept.js';
-import { timesOf } from '../simulated-cluster.js';
+import { intercept, keepSecondaryLock } from '../client/support/intercept.js';
+import { timesOf } from '../support/simulated-cluster.js';
 import { FollowedWorld, rowsAfter, rowsOf } from './followed-world.js';
 import { tableOf } from './plain-tables.js';
 

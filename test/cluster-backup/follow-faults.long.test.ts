@@ -4,7 +4,7 @@ import { Prng } from '../../src/base/prng.js';
 import { isHistoryGone } from '../../src/client/history-hold.js';
 import type { ClusterClient } from '../../src/client/index.js';
 import type { LogFollower } from '../../src/backup/log/follower.js';
-import { timesOf } from '../simulated-cluster.js';
+import { timesOf } from '../support/simulated-cluster.js';
 import { apply, FollowedWorld, type Rows, rowsAfter, rowsOf } from './followed-world.js';
 
 const ACCOUNTS = ['b', 'd', 'h', 'j', 'l', 'o', 'r', 'v', 'x'];

@@ -9,8 +9,8 @@ import { reachCluster } from '../../src/client/reach-cluster.js';
 import { openTarget } from '../../src/backup/target/target.js';
 import type { Peer } from '../../src/raftstore/peer.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
-import { intercept } from '../client/intercept.js';
-import { timesOf } from '../simulated-cluster.js';
+import { intercept } from '../client/support/intercept.js';
+import { timesOf } from '../support/simulated-cluster.js';
 import { FollowedWorld, rowsAfter, rowsOf } from './followed-world.js';
 
 const times = timesOf(200, 10);

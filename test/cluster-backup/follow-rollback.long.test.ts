@@ -5,8 +5,8 @@ import { planRestoreAt } from '../../src/backup/log/restore-plan.js';
 import { openTarget } from '../../src/backup/target/target.js';
 import { FAMILY_REPLICATED_SYSTEM } from '../../src/engine/key.js';
 import { verifyStore } from '../../src/backup/verify-backups.js';
-import { intercept, refusal } from '../client/intercept.js';
-import { timesOf } from '../simulated-cluster.js';
+import { intercept, refusal } from '../client/support/intercept.js';
+import { timesOf } from '../support/simulated-cluster.js';
 import { copyOf, FollowedWorld, PD, put, rowsOf, STORE, whileStopped } from './followed-world.js';
 
 const times = timesOf(200, 10);

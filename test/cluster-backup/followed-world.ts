@@ -16,9 +16,9 @@ import { openTarget } from '../../src/backup/target/target.js';
 import { openDb } from '../../src/engine/db.js';
 import { familyName } from '../../src/engine/key.js';
 import { CLUSTER_VERSION_MAX } from '../../src/rpc/messages/cluster-record.js';
-import { SimulatedCluster } from '../simulated-cluster.js';
-import { ENGINE } from '../simulated-world.js';
-import { text } from '../utf8.js';
+import { SimulatedCluster } from '../support/simulated-cluster.js';
+import { ENGINE } from '../support/simulated-world.js';
+import { text } from '../support/utf8.js';
 
 const HOST = '10.0.3.1';
 /** The machines of the first store and of PD. */

@@ -17,10 +17,10 @@ import { ClusterState } from '../../src/raftstore/cluster/cluster-state.js';
 import { NodeClocks } from '../../src/raftstore/time/node-clocks.js';
 import type { BulkCall } from '../../src/rpc/messages/ingest.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
-import { inDoubt, intercept, keepSecondaryLock } from '../client/intercept.js';
-import { patch, wrapMethod } from '../patch.js';
-import { FOUR_REGIONS, SimulatedCluster } from '../simulated-cluster.js';
-import { text } from '../utf8.js';
+import { inDoubt, intercept, keepSecondaryLock } from '../client/support/intercept.js';
+import { patch, wrapMethod } from '../support/patch.js';
+import { FOUR_REGIONS, SimulatedCluster } from '../support/simulated-cluster.js';
+import { text } from '../support/utf8.js';
 import { type Row, tableOf } from './plain-tables.js';
 
 class IngestWorld extends SimulatedCluster {

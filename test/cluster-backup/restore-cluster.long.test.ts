@@ -28,10 +28,10 @@ import { familyNameOf } from '../../src/raftstore/read/region-reader.js';
 import { StoreTimestamps } from '../../src/raftstore/time/store-timestamps.js';
 import { ClusterSurveyor } from '../../src/diagnose/cluster-surveyor.js';
 import { STEP_DONE, STEP_LOG } from '../../src/rpc/messages/restore-state.js';
-import { all, patch, wrapMethod } from '../patch.js';
+import { all, patch, wrapMethod } from '../support/patch.js';
 import { requestFor } from '../rpc/request-for.js';
-import { startCluster, timesOf } from '../simulated-cluster.js';
-import { ENGINE, regionsCutAt, type SimulatedWorld } from '../simulated-world.js';
+import { startCluster, timesOf } from '../support/simulated-cluster.js';
+import { ENGINE, regionsCutAt, type SimulatedWorld } from '../support/simulated-world.js';
 import {
   lineOf,
   linesOfCluster,

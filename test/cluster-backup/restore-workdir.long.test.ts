@@ -7,8 +7,8 @@ import { checkWorkdir } from '../../src/engine/inspect/check-workdir.js';
 import { FAMILY_DEFAULT, FAMILY_REPLICATED_SYSTEM } from '../../src/engine/key.js';
 import { totalKeysOf } from '../../src/redis/keyspace/key-counts.js';
 import { openEmbeddedBackend } from '../../src/redis/backend/embedded/embedded-backend.js';
-import { createFile } from '../files.js';
-import { ENGINE, SimulatedWorld } from '../simulated-world.js';
+import { createFile } from '../support/files.js';
+import { ENGINE, SimulatedWorld } from '../support/simulated-world.js';
 import {
   lineOf,
   linesOfDatabase,

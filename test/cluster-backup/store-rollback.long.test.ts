@@ -6,10 +6,10 @@ import { IoError } from '../../src/base/errors.js';
 import { LogTruncator } from '../../src/raftstore/lifecycle/log-truncation.js';
 import { Store } from '../../src/raftstore/store.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
-import { intercept, refusal } from '../client/intercept.js';
-import { wrapMethod } from '../patch.js';
-import { timesOf } from '../simulated-cluster.js';
-import { utf8 } from '../utf8.js';
+import { intercept, refusal } from '../client/support/intercept.js';
+import { wrapMethod } from '../support/patch.js';
+import { timesOf } from '../support/simulated-cluster.js';
+import { utf8 } from '../support/utf8.js';
 import { FollowedWorld, put, rowsOf } from './followed-world.js';
 
 const times = timesOf(200, 10);

@@ -9,8 +9,8 @@ import { openClusterDb } from '../../src/engine/region/cluster-db.js';
 import { initWorkdir } from '../../src/migrate/migrate-workdir.js';
 import { recordPut } from '../../src/raftstore/lifecycle/initial-metadata.js';
 import { newClusterRecord } from '../../src/rpc/messages/cluster-record.js';
-import { SimulatedCluster } from '../simulated-cluster.js';
-import { ENGINE } from '../simulated-world.js';
+import { SimulatedCluster } from '../support/simulated-cluster.js';
+import { ENGINE } from '../support/simulated-world.js';
 
 const KEYS = ['u:1', 'u:2', 'u:3', 'u:4'];
 const MEMBER = { clusterId: 'c-1', storeId: 1, regionId: 1, peerId: 101 };

@@ -12,7 +12,7 @@ import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
 import { run } from '../redis/keyspace/keyspace-fixture.js';
 import { expectSealed, TARGET_KINDS } from '../backup/backup-fixture.js';
-import { timesOf } from '../simulated-cluster.js';
+import { timesOf } from '../support/simulated-cluster.js';
 import { FollowedWorld } from './followed-world.js';
 import { put, writeBackup } from './restore-fixture.js';
 

@@ -21,10 +21,10 @@ import {
 } from '../../src/redis/keyspace/row-keys.js';
 import { WRITE_BYTES_MAX } from '../../src/rpc/messages/kv.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
-import { intercept } from '../client/intercept.js';
+import { intercept } from '../client/support/intercept.js';
 import { countRows, run } from '../redis/keyspace/keyspace-fixture.js';
-import { SimulatedCluster, timesOf } from '../simulated-cluster.js';
-import { text } from '../utf8.js';
+import { SimulatedCluster, timesOf } from '../support/simulated-cluster.js';
+import { text } from '../support/utf8.js';
 
 const TIMES = timesOf(250);
 const fields = (count: number, length = 40): string[] =>

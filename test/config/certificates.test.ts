@@ -8,7 +8,7 @@ import {
   writeNodeCertificate,
 } from '../../src/config/certificates.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { hasPosix } from '../requires.js';
+import { hasPosix } from '../support/requires.js';
 
 const parse = (path: string): X509Certificate => new X509Certificate(readFileSync(path));
 const [SERVER_AUTH, CLIENT_AUTH] = ['1.3.6.1.5.5.7.3.1', '1.3.6.1.5.5.7.3.2'];
@@ -68,7 +68,7 @@ it('a certificate does not outlast its CA', async () => {
 
 it('a CA from OpenSSL signs, also from a file that holds several', async () => {
   const options = await newCa();
-  const fixture = (name: string): string => `test/cli/fixtures/tls/${name}.pem`;
+  const fixture = (name: string): string => `test/support/tls/${name}.pem`;
   copyFileSync(fixture('key'), join(options.dir, 'ca.key'));
   await expect(writeClientCertificate(options, 'a')).rejects.toThrow('matches its key');
   appendFileSync(join(options.dir, 'ca.pem'), readFileSync(fixture('cert')));

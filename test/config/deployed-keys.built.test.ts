@@ -2,7 +2,7 @@
 import { copyFileSync, existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { nokv, outputOf, ROOT } from '../cli/spawn.js';
+import { nokv, outputOf, ROOT } from '../commands/support/spawn.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 
 it.each([

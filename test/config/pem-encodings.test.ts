@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { clientTlsOf } from '../../src/config/tls-files.js';
-import { TLS_CERT } from '../cli/redis-process.js';
+import { TLS_CERT } from '../commands/support/redis-process.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 
 it('reads a certificate in UTF-16', () => {

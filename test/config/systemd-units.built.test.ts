@@ -3,7 +3,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { expect, it } from 'vitest';
-import { hasLinux } from '../requires.js';
+import { hasLinux } from '../support/requires.js';
 
 const NODE = `process.stdin.on('data', () => process.on('SIGHUP', () => process.exit(7)))`;
 

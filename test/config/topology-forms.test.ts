@@ -8,7 +8,7 @@ import { parseTopology } from '../../src/config/topology-parse.js';
 import { expandWorkdir } from '../../src/config/topology-workdir.js';
 import { readPdConfig } from '../../src/node/pd/pd-config.js';
 import { readStoreConfig } from '../../src/node/store/store-config.js';
-import { runInProcess } from '../cli/in-process.js';
+import { runInProcess } from '../commands/support/in-process.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { goForm } from './go-form.js';
 

@@ -16,8 +16,8 @@ import type { MemFs, SimPlatform } from '../../src/sim/env/mem-fs.js';
 import type { SimProcess } from '../../src/sim/world/process.js';
 import type { Program, SharedMachine } from '../../src/sim/world/shared-machine.js';
 import { WORLD_START_MS } from '../../src/sim/world/world.js';
-import type { SimulatedCluster } from '../simulated-cluster.js';
-import { SimulatedWorld } from '../simulated-world.js';
+import type { SimulatedCluster } from '../support/simulated-cluster.js';
+import { SimulatedWorld } from '../support/simulated-world.js';
 import { startMachine, startStores } from './machines.js';
 
 export type FormName =

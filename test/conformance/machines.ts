@@ -4,7 +4,7 @@
  */
 import { join } from 'node:path';
 import type { Clock, Env } from '../../src/base/env.js';
-import { forbidHostSyncs } from '../host-syncs.js';
+import { forbidHostSyncs } from '../support/host-syncs.js';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { startJob } from '../../src/engine/jobs.js';
 import type { OpenOptions } from '../../src/engine/options.js';
@@ -15,9 +15,9 @@ import { createNodeEnv } from '../../src/env/node-env.js';
 import { createDbEnv } from '../engine/db-fixture.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { LocalMachine } from '../members/local-machine.js';
-import { SimulatedCluster, timesOf } from '../simulated-cluster.js';
-import { regionsCutAt, type SimulatedWorld } from '../simulated-world.js';
-import { keyIf } from '../encryption.js';
+import { SimulatedCluster, timesOf } from '../support/simulated-cluster.js';
+import { regionsCutAt, type SimulatedWorld } from '../support/simulated-world.js';
+import { keyIf } from '../support/encryption.js';
 
 const SYNC_US_MAX = 2000;
 

@@ -2,7 +2,7 @@
 import { expect, expectTypeOf, vi } from 'vitest';
 import type { Db } from '../../src/api/open.js';
 import type { TypedClient } from '../../src/client/index.js';
-import { IS_FULL } from '../depth.js';
+import { IS_FULL } from '../support/depth.js';
 import type { Shape } from './shapes.js';
 
 type Test = (title: string, body: (shape: Shape) => Promise<void>) => void;

@@ -5,7 +5,7 @@ import { endOf } from '../../src/base/prefix-end.js';
 import { Prng } from '../../src/base/prng.js';
 import type { Range } from '../../src/encoding/types.js';
 import type { Page } from '../../src/paging/types.js';
-import { repetitions } from '../depth.js';
+import { repetitions } from '../support/depth.js';
 import type { Shape } from './shapes.js';
 
 type Test = (title: string, body: (shape: Shape) => Promise<void>) => void;

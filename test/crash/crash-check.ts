@@ -18,7 +18,7 @@ import {
   type Opened,
   openOn,
 } from './simulation.js';
-import { expectNothingPlain } from '../encryption.js';
+import { expectNothingPlain } from '../support/encryption.js';
 
 /** A disk that is checked later, because opening it takes event loop turns in which the crashed process must not run. */
 export interface Crashed {

@@ -3,7 +3,7 @@ import type { OpenOptions } from '../../src/engine/options.js';
 import { KEEP_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { filesBelow } from '../engine/db-fixture.js';
-import { overwrite, truncate } from '../files.js';
+import { overwrite, truncate } from '../support/files.js';
 import { History, type Write } from './history.js';
 import { openOn, WORKDIR } from './simulation.js';
 

@@ -12,15 +12,15 @@ import type { Durability } from '../../src/engine/options.js';
 import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import type { MemOperation } from '../../src/sim/env/mem-operation.js';
-import { repetitions, SEED, stride } from '../depth.js';
+import { repetitions, SEED, stride } from '../support/depth.js';
 import { CrashChecker } from './crash-check.js';
 import { History } from './history.js';
 import { fewOperations } from './reorderings.js';
 import { sampler } from './sampler.js';
 import { openOn, SMALL } from './simulation.js';
 import { type Host, referenceSteps, ROUNDS_LONG, ROUNDS_SHORT, runSteps } from './workload.js';
-import { type PlatformName, PLATFORMS } from '../platforms.js';
-import { keyIf } from '../encryption.js';
+import { type PlatformName, PLATFORMS } from '../support/platforms.js';
+import { keyIf } from '../support/encryption.js';
 
 const IS_EXHAUSTIVE = repetitions(0, 1) >= 100;
 const STRIDE = stride(12, 1);

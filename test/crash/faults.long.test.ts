@@ -9,15 +9,15 @@ import type { Durability } from '../../src/engine/options.js';
 import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import type { FaultRule } from '../../src/sim/env/mem-faults.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
-import { repetitions, stride } from '../depth.js';
+import { repetitions, stride } from '../support/depth.js';
 import { checkCrashed } from './crash-check.js';
 import { History, namesFile, readContent } from './history.js';
 import { patiently } from './patience.js';
 import { sampler } from './sampler.js';
 import { abandon, type Opened, openOn, SMALL, WORKDIR } from './simulation.js';
 import { faultSteps, type Host, runSteps } from './workload.js';
-import { type PlatformName, PLATFORMS } from '../platforms.js';
-import { keyIf } from '../encryption.js';
+import { type PlatformName, PLATFORMS } from '../support/platforms.js';
+import { keyIf } from '../support/encryption.js';
 
 interface Variant {
   readonly durability: Durability;

@@ -12,7 +12,7 @@ import type { ClusterNode } from '../../src/node/store/node.js';
 import type { ClusterView } from '../../src/pd/dashboard/view-types.js';
 import { OVERLOADED } from '../../src/raftstore/responses.js';
 import { ClusterSurveyor } from '../../src/diagnose/cluster-surveyor.js';
-import { type SimulatedCluster, startCluster } from '../simulated-cluster.js';
+import { type SimulatedCluster, startCluster } from '../support/simulated-cluster.js';
 
 async function started(): Promise<SimulatedCluster> {
   const world = await startCluster({ cuts: ['m'] });

@@ -11,8 +11,8 @@ import { OwnRegion } from '../../src/pd/own-region.js';
 import { ChangeGuard } from '../../src/raftstore/admin/change-guard.js';
 import { LostReplicas } from '../../src/raftstore/repair/lost-replicas.js';
 import { PD_REGION } from '../../src/rpc/pd-region.js';
-import { replaceMethod, wrapMethod } from '../patch.js';
-import { SimulatedCluster, startCluster } from '../simulated-cluster.js';
+import { replaceMethod, wrapMethod } from '../support/patch.js';
+import { SimulatedCluster, startCluster } from '../support/simulated-cluster.js';
 
 async function started(): Promise<SimulatedCluster> {
   const world = await startCluster({ stores: [1], pdSize: 3 });

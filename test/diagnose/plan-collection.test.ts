@@ -5,7 +5,7 @@ import { expect, it } from 'vitest';
 import { planCollection } from '../../src/diagnose/inspect/workdir.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 
-const FIXTURE = fileURLToPath(new URL('../cli/testdata/workdir', import.meta.url));
+const FIXTURE = fileURLToPath(new URL('../commands/inspect/testdata/workdir', import.meta.url));
 
 /** Copies the checked-in workdir, and returns the names of its files with this ending. */
 function copyTo(workdir: string, ending: string): string[] {

@@ -4,8 +4,8 @@ import { surveyProblem } from '../../src/cli/reports/survey-problem.js';
 import type { ClusterFlags } from '../../src/client/connect-to.js';
 import { ClusterSurveyor } from '../../src/diagnose/cluster-surveyor.js';
 import { ChangeGuard } from '../../src/raftstore/admin/change-guard.js';
-import { wrapMethod } from '../patch.js';
-import { type SimulatedCluster, startCluster } from '../simulated-cluster.js';
+import { wrapMethod } from '../support/patch.js';
+import { type SimulatedCluster, startCluster } from '../support/simulated-cluster.js';
 
 function healthOf(world: SimulatedCluster): Promise<string> {
   const flags = { cluster: world.address(1) } as ClusterFlags;

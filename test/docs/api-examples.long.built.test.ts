@@ -11,8 +11,8 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { connectWithEnv, endOf, hasCode } from '../../src/client/index.js';
 import type * as nokv from '../../src/index.js';
 import { ClusterLevel } from '../../src/level/index.js';
-import { ROOT } from '../cli/spawn.js';
-import { startCluster } from '../simulated-cluster.js';
+import { ROOT } from '../commands/support/spawn.js';
+import { startCluster } from '../support/simulated-cluster.js';
 import { blocksOf } from './markdown.js';
 
 const require = createRequire(join(ROOT, 'package.json'));

@@ -2,7 +2,7 @@
 import { copyFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { ROOT, runNode } from '../cli/spawn.js';
+import { ROOT, runNode } from '../commands/support/spawn.js';
 import {
   checkProgram,
   EMBEDDED_EXAMPLES,

@@ -4,9 +4,9 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { connect } from '../../src/client/index.js';
-import { startSmallCluster } from '../cli/small-cluster.js';
-import { cleanEnv, RUN_JS } from '../cli/spawn.js';
-import { hasPosix } from '../requires.js';
+import { startSmallCluster } from '../commands/support/small-cluster.js';
+import { cleanEnv, RUN_JS } from '../commands/support/spawn.js';
+import { hasPosix } from '../support/requires.js';
 import {
   checkProgram,
   CLUSTER_EXAMPLES,

@@ -1,7 +1,7 @@
 /** Reads the Markdown pages of the checkout. */
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ROOT } from '../cli/spawn.js';
+import { ROOT } from '../commands/support/spawn.js';
 
 export interface CodeBlock {
   readonly language: string;

@@ -4,9 +4,9 @@ import { createRequire } from 'node:module';
 import { delimiter, join } from 'node:path';
 import { expect, it } from 'vitest';
 import type * as Nokv from '../../src/index.js';
-import { ROOT, RUN_JS, runAsync } from '../cli/spawn.js';
+import { ROOT, RUN_JS, runAsync } from '../commands/support/spawn.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { hasPosix } from '../requires.js';
+import { hasPosix } from '../support/requires.js';
 import { blocksOf } from './markdown.js';
 
 const { open, restoreBackup } = createRequire(import.meta.url)(

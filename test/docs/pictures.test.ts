@@ -3,7 +3,7 @@ import { readdirSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { ROOT } from '../cli/spawn.js';
+import { ROOT } from '../commands/support/spawn.js';
 import { blocksOf, PAGES, read } from './markdown.js';
 
 interface ImportRule {

@@ -2,9 +2,9 @@
 import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { expect, it } from 'vitest';
-import { ROOT, RUN_JS, runAsync } from '../cli/spawn.js';
+import { ROOT, RUN_JS, runAsync } from '../commands/support/spawn.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { hasPosix } from '../requires.js';
+import { hasPosix } from '../support/requires.js';
 import { blocksOf } from './markdown.js';
 
 const APPLICATION = `

@@ -14,10 +14,10 @@ import { existsSync, mkdirSync, mkdtempSync, symlinkSync, writeFileSync } from '
 import { delimiter, join } from 'node:path';
 import { afterEach, expect, it, vi } from 'vitest';
 import { isFree } from '../../src/env/node-processes.js';
-import { cleanEnv, nokv, ROOT } from '../cli/spawn.js';
+import { cleanEnv, nokv, ROOT } from '../commands/support/spawn.js';
 import { Project } from '../package/project.js';
-import { reserveDefaultPorts } from '../ports.js';
-import { hasPosix, hasProgram } from '../requires.js';
+import { reserveDefaultPorts } from '../support/ports.js';
+import { hasPosix, hasProgram } from '../support/requires.js';
 import { blocksOf, PAGES, patternOf, read } from './markdown.js';
 
 interface Tutorial {

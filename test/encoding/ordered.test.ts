@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
 import { decodeOrdered, encodeOrdered, type OrderedKey } from '../../src/encoding/ordered.js';
-import { repetitions, seeds } from '../depth.js';
+import { repetitions, seeds } from '../support/depth.js';
 
 const hex = (value: unknown): string => Buffer.from(encodeOrdered(value)).toString('hex');
 

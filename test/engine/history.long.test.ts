@@ -13,8 +13,8 @@ import { listWorkdir } from '../../src/engine/inspect/workdir-files.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import { writeMode } from '../../src/engine/files/mode-file.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
-import { repetitions } from '../depth.js';
-import { utf8 } from '../utf8.js';
+import { repetitions } from '../support/depth.js';
+import { utf8 } from '../support/utf8.js';
 import { createDbEnv, text, TINY, WORKDIR } from './db-fixture.js';
 
 const OPTIONS = { ...TINY, valueThreshold: 200 };

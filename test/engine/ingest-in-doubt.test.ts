@@ -9,7 +9,7 @@ import { LOSE_UNSYNCED } from '../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import type { PendingSync } from '../../src/sim/env/mem-operation.js';
 import { openOn, type Opened, SMALL } from '../crash/simulation.js';
-import { text } from '../utf8.js';
+import { text } from '../support/utf8.js';
 
 async function tableOf({ env }: Opened): Promise<string[]> {
   const writer = new TableWriter(env, '/in');

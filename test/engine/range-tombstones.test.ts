@@ -3,7 +3,7 @@ import { compareArrays } from '../../src/base/bytes/bytes.js';
 import type { Prng } from '../../src/base/prng.js';
 import { SEQ_MAX } from '../../src/base/limits.js';
 import { type RangeTombstone, RangeTombstones } from '../../src/engine/range-tombstones.js';
-import { repetitions } from '../depth.js';
+import { repetitions } from '../support/depth.js';
 import { forSeeds, isCovered, keyName, keyOf, type ModelEntry } from './model-entry.js';
 
 const NOTHING = new Uint8Array(0);

@@ -1,7 +1,7 @@
 /** Measures the memory and threads of a small database, and what it leaks. It runs the build in a separate process. */
 import { pathToFileURL } from 'node:url';
 import { expect, it } from 'vitest';
-import { ROOT, runNode } from '../cli/spawn.js';
+import { ROOT, runNode } from '../commands/support/spawn.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 
 const PRELUDE = `

@@ -8,7 +8,7 @@ import { createContext, runInContext, runInNewContext } from 'node:vm';
 import { afterEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Db } from '../../src/engine/db.js';
 import type { OpenOptions } from '../../src/engine/options.js';
-import { ROOT, runNode } from '../cli/spawn.js';
+import { ROOT, runNode } from '../commands/support/spawn.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import type { run } from './fixtures/application.js';
 

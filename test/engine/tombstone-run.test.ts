@@ -5,7 +5,7 @@ import { SEQ_MAX } from '../../src/base/limits.js';
 import { type RangeTombstone, RangeTombstones } from '../../src/engine/range-tombstones.js';
 import type { TableMeta } from '../../src/engine/table-meta.js';
 import { OverlappingTables, TombstoneRun } from '../../src/engine/tombstone-run.js';
-import { repetitions } from '../depth.js';
+import { repetitions } from '../support/depth.js';
 import { forSeeds, isCovered, keyName, keyOf } from './model-entry.js';
 import { tableMeta } from './table-metas.js';
 

@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
-import { hasPosix } from '../requires.js';
+import { hasPosix } from '../support/requires.js';
 import { temporaryDirectory } from './temp-directory.js';
 
 const ENTRY = fileURLToPath(new URL('../../entry/index.cjs', import.meta.url));

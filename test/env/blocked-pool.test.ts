@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
-import { hasPosix } from '../requires.js';
+import { hasPosix } from '../support/requires.js';
 import { bundleFixture } from './fixtures/bundle.js';
 import { temporaryDirectory } from './temp-directory.js';
 

@@ -4,7 +4,7 @@ import type * as Calls from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, vi } from 'vitest';
 import { NodeFs } from '../../src/env/node-fs.js';
-import { hasOptional } from '../requires.js';
+import { hasOptional } from '../support/requires.js';
 import { temporaryDirectory } from './temp-directory.js';
 
 /** The other process creates `path` after `calls` more calls of mkdir, whether they succeed or not. */

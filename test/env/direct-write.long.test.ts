@@ -17,7 +17,7 @@ import { MIB } from '../../src/base/limits.js';
 import { NodeFile } from '../../src/env/node-file.js';
 import { NodeFs } from '../../src/env/node-fs.js';
 import { readSoftLimit } from '../../src/env/node-host.js';
-import { hasOptional } from '../requires.js';
+import { hasOptional } from '../support/requires.js';
 import { realDisk } from './real-disk.js';
 import { temporaryDirectory } from './temp-directory.js';
 

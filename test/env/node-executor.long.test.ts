@@ -9,7 +9,7 @@ import { CorruptionError, NokvError } from '../../src/base/errors.js';
 import { NodeExecutor } from '../../src/env/workers/node-executor.js';
 import { RecordingLog } from '../../src/sim/env/sim-env.js';
 import { workerCode } from '../../src/env/workers/worker-code.js';
-import { thrownBy } from '../outcomes.js';
+import { thrownBy } from '../support/outcomes.js';
 import { bundleFixture } from './fixtures/bundle.js';
 import type { TestJob } from './fixtures/job-worker.js';
 import { temporaryDirectory } from './temp-directory.js';

@@ -4,9 +4,9 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { IoError } from '../../src/base/errors.js';
 import { NodeFs } from '../../src/env/node-fs.js';
-import { expectError, thrownBy } from '../outcomes.js';
+import { expectError, thrownBy } from '../support/outcomes.js';
 import { temporaryDirectory } from './temp-directory.js';
-import { hasLinux, hasPosix } from '../requires.js';
+import { hasLinux, hasPosix } from '../support/requires.js';
 
 function errnoFrom(call: () => unknown): string {
   const error = thrownBy(call);

@@ -6,7 +6,7 @@ import { promisify } from 'node:util';
 import { expect, it } from 'vitest';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { temporaryDirectory } from './temp-directory.js';
-import { hasPosix } from '../requires.js';
+import { hasPosix } from '../support/requires.js';
 
 it.runIf(hasPosix('renaming a folder with open files'))(
   'removes no file of a restored copy, while the thread pool is busy',

@@ -23,7 +23,7 @@ import { TableWriter } from '../../src/engine/external/table-writer.js';
 import { handOverSocket } from '../../src/env/hand-over.js';
 import { WorkdirSocket } from '../../src/env/lock/workdir-socket.js';
 import { NodeFs } from '../../src/env/node-fs.js';
-import { hasLinux, hasOptional } from '../requires.js';
+import { hasLinux, hasOptional } from '../support/requires.js';
 import { realDisk } from './real-disk.js';
 import { temporaryDirectory } from './temp-directory.js';
 

@@ -1,9 +1,9 @@
 /** Runs the Fastify and BullMQ examples as their READMEs describe. In the checkout, `import 'nokv'` resolves to the build. */
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { NokvProcess } from '../cli/nokv-process.js';
-import { RedisProcess } from '../cli/redis-process.js';
-import { ROOT, runNode } from '../cli/spawn.js';
+import { NokvProcess } from '../commands/support/nokv-process.js';
+import { RedisProcess } from '../commands/support/redis-process.js';
+import { ROOT, runNode } from '../commands/support/spawn.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 
 function startServer(workdir: string) {

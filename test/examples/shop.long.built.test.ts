@@ -2,10 +2,10 @@
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { playgroundAt } from '../cli/playground.js';
-import { nokv, nokvData, ROOT, runNode } from '../cli/spawn.js';
+import { playgroundAt } from '../commands/support/playground.js';
+import { nokv, nokvData, ROOT, runNode } from '../commands/support/spawn.js';
 import { suiteDirectory } from '../env/temp-directory.js';
-import { reserveClusterPorts } from '../ports.js';
+import { reserveClusterPorts } from '../support/ports.js';
 
 const project = suiteDirectory();
 const home = playgroundAt(join(project, 'demo', 'shop-cluster'));

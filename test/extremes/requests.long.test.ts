@@ -8,7 +8,7 @@ import type { Call, Request, RpcResponse } from '../../src/rpc/messages/calls.js
 import type { PrewriteCall, ResolveCall } from '../../src/rpc/messages/txn.js';
 import { ClientConnection } from '../../src/rpc/net/client-connection.js';
 import { TurnOutbox } from '../../src/rpc/net/turn-outbox.js';
-import { IS_FULL } from '../depth.js';
+import { IS_FULL } from '../support/depth.js';
 import { requestFor } from '../rpc/request-for.js';
 import { samplesAt } from '../rpc/sample-calls.js';
 import { ExtremeWorld, LAYOUTS } from './extreme-world.js';

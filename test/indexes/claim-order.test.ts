@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { TimeoutError } from '../../src/base/errors.js';
 import { ClaimOrder } from '../../src/indexes/cluster/claim-order.js';
-import { rejectionOf } from '../outcomes.js';
+import { rejectionOf } from '../support/outcomes.js';
 
 /** The first batch fails. The second waits for it, the third waits for the second, and the last shares no claim. */
 async function runBehind(failure: Error, step: 'read' | 'commit') {

@@ -10,8 +10,8 @@ import {
   openDefined,
   openIndex,
 } from '../../src/indexes/tools/tools.js';
-import { rejectionOf, succeeds } from '../outcomes.js';
-import { replaceMethod } from '../patch.js';
+import { rejectionOf, succeeds } from '../support/outcomes.js';
+import { replaceMethod } from '../support/patch.js';
 import {
   CITY,
   defineUsers,

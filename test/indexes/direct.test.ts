@@ -9,9 +9,9 @@ import type { DefinedRows } from '../../src/indexes/defined-rows.js';
 import { IndexedRowWriter } from '../../src/indexes/write/row-writer.js';
 import { CollectionWriteQueue } from '../../src/indexes/cluster/collection-write-queue.js';
 import { WRITE_NAMES, writeOf } from '../../src/indexes/write/writes.js';
-import { repetitions } from '../depth.js';
+import { repetitions } from '../support/depth.js';
 import { newEnv } from '../api/fixture.js';
-import { rejectionOf } from '../outcomes.js';
+import { rejectionOf } from '../support/outcomes.js';
 import {
   CITY,
   defineUsers,

@@ -2,8 +2,8 @@
 import { beforeAll, describe, expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
 import { newEnv } from '../api/fixture.js';
-import { inDoubt, intercept } from '../client/intercept.js';
-import { rejectionOf } from '../outcomes.js';
+import { inDoubt, intercept } from '../client/support/intercept.js';
+import { rejectionOf } from '../support/outcomes.js';
 import {
   CITY,
   cluster,

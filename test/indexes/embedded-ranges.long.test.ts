@@ -10,7 +10,7 @@ import { QueueRows } from '../../src/indexes/embedded/queue-rows.js';
 import { newEnv } from '../api/fixture.js';
 import { createDbEnv } from '../engine/db-fixture.js';
 import { LocalMachine } from '../members/local-machine.js';
-import { rejectionOf } from '../outcomes.js';
+import { rejectionOf } from '../support/outcomes.js';
 import {
   defineUsers,
   EMAIL,

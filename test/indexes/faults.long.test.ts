@@ -4,11 +4,11 @@ import { openDb } from '../../src/api/open.js';
 import { grantPrefix } from '../../src/auth/catalog-edits.js';
 import { Prng } from '../../src/base/prng.js';
 import { classifyKey } from '../../src/indexes/tools/tools.js';
-import { seeds } from '../depth.js';
+import { seeds } from '../support/depth.js';
 import { newEnv } from '../api/fixture.js';
 import { createDbEnv } from '../engine/db-fixture.js';
 import { SecuredWorld } from '../node/access/secured-world.js';
-import { rejectionOf } from '../outcomes.js';
+import { rejectionOf } from '../support/outcomes.js';
 import {
   CITY,
   cluster,

@@ -8,10 +8,10 @@ import { StoredWriter } from '../../src/indexes/tools/stored-writer.js';
 import { markCollection } from '../../src/indexes/tools/tools.js';
 import { pick } from '../../src/sim/pick.js';
 import { startClusterForm, startEmbedded } from '../conformance/forms.js';
-import { IS_FULL, repetitions, SEED } from '../depth.js';
-import { rejectionOf } from '../outcomes.js';
-import { wrapMethod } from '../patch.js';
-import { text } from '../utf8.js';
+import { IS_FULL, repetitions, SEED } from '../support/depth.js';
+import { rejectionOf } from '../support/outcomes.js';
+import { wrapMethod } from '../support/patch.js';
+import { text } from '../support/utf8.js';
 import { ENCODINGS, type Form, FORMS, stoppingEarly, storedKey } from './fixture.js';
 
 type Rows = DefinedCollection<string, unknown>;

@@ -7,7 +7,7 @@ import {
   type Definition,
   encodeDefinition,
 } from '../../src/indexes/format/definition.js';
-import { thrownBy } from '../outcomes.js';
+import { thrownBy } from '../support/outcomes.js';
 
 it('folds exactly the mappings C and S of Unicode 17.0.0, and never changes a folded character', () => {
   const pairs: number[][] = [];

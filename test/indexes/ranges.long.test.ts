@@ -4,8 +4,8 @@ import { hasCode } from '../../src/base/errors.js';
 import { STEP_KEYS } from '../../src/indexes/maintenance/clear.js';
 import type { DefinedRows } from '../../src/indexes/defined-rows.js';
 import { startClusterForm } from '../conformance/forms.js';
-import { rejectionOf } from '../outcomes.js';
-import { wrapMethod } from '../patch.js';
+import { rejectionOf } from '../support/outcomes.js';
+import { wrapMethod } from '../support/patch.js';
 import {
   CITY,
   defineUsers,

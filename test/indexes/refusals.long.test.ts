@@ -1,7 +1,7 @@
 /** Tests what a refused write tells the application on every form of database: its line in the stack, and the lost field or the reason. */
 import { beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
-import { rejectionOf } from '../outcomes.js';
+import { rejectionOf } from '../support/outcomes.js';
 import { defineUsers, EMAIL, ENCODINGS, type Form, FORMS } from './fixture.js';
 
 const [ADA, BOB] = [{ email: 'ada@x' }, { email: 'bob@x' }];

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { z } from 'zod';
 import { Prng } from '../../src/base/prng.js';
 import { startEmbedded } from '../conformance/forms.js';
-import { repetitions, SEED } from '../depth.js';
+import { repetitions, SEED } from '../support/depth.js';
 
 type Fields = Record<string, number | undefined>;
 

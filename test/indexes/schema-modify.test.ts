@@ -7,7 +7,7 @@ import { SchemaError } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import type { StandardSchema } from '../../src/indexes/standard-schema.js';
 import { type Form, startEmbedded } from '../conformance/forms.js';
-import { repetitions, SEED } from '../depth.js';
+import { repetitions, SEED } from '../support/depth.js';
 
 let form: Form;
 beforeAll(async () => {

@@ -5,7 +5,7 @@ import { beforeAll, describe, expect, it } from 'vitest';
 import { z } from 'zod';
 import { SCHEMA_ISSUES_MAX } from '../../src/base/limits.js';
 import type { StandardSchema } from '../../src/indexes/standard-schema.js';
-import { rejectionOf } from '../outcomes.js';
+import { rejectionOf } from '../support/outcomes.js';
 import { ENCODINGS, type Form, FORMS, putUsers, stoppingEarly } from './fixture.js';
 
 const SCHEMAS: Record<string, StandardSchema> = {

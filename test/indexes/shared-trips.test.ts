@@ -1,6 +1,6 @@
 /** The commits and reads that the calls of a defined collection share on a cluster. round-trips.test.ts counts what they save. */
 import { expect, it } from 'vitest';
-import { intercept, refusal } from '../client/intercept.js';
+import { intercept, refusal } from '../client/support/intercept.js';
 import { cluster, defineUsers, EMAIL, ENCODINGS, keyAt, putUsers, userAt } from './fixture.js';
 
 const IDS = Array.from({ length: 20 }, (_, i) => i);

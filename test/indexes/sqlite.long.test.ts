@@ -6,7 +6,7 @@ import type { Index, IndexReads } from '../../src/api/defined.js';
 import { hasCode } from '../../src/base/errors.js';
 import { Prng } from '../../src/base/prng.js';
 import { startClusterForm, startEmbedded } from '../conformance/forms.js';
-import { IS_FULL, seeds } from '../depth.js';
+import { IS_FULL, seeds } from '../support/depth.js';
 import { type Form, storedKey } from './fixture.js';
 import {
   type Bounds,

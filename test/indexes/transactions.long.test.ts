@@ -7,7 +7,7 @@ import { Prng } from '../../src/base/prng.js';
 import { markCollection } from '../../src/indexes/tools/tools.js';
 import { pick } from '../../src/sim/pick.js';
 import { startEmbedded } from '../conformance/forms.js';
-import { IS_FULL, seeds } from '../depth.js';
+import { IS_FULL, seeds } from '../support/depth.js';
 import {
   defineUsers,
   EMAIL,

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { reachCluster } from '../../src/client/reach-cluster.js';
 import { type LeftKey, type UndoOptions, undoRange } from '../../src/cluster-backup/undo/undo.js';
 import { classifyKey, type MarkedIndexes } from '../../src/indexes/tools/tools.js';
-import { text } from '../utf8.js';
+import { text } from '../support/utf8.js';
 import {
   CITY,
   cluster,

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { KeyvNokv } from '../../src/keyv/index.js';
 import { ClusterLevel } from '../../src/level/index.js';
-import { startCluster } from '../simulated-cluster.js';
+import { startCluster } from '../support/simulated-cluster.js';
 import { loadPackage } from './packages.js';
 
 type Cache = Omit<KeyvNokv, 'opts'>;

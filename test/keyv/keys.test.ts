@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
 import { KeyvNokv } from '../../src/keyv/keyv-nokv.js';
 import { ClusterLevel } from '../../src/level/cluster-level.js';
-import { KEY } from '../encryption.js';
+import { KEY } from '../support/encryption.js';
 import { createDbEnv } from '../engine/db-fixture.js';
 
 it('KeyvNokv takes a key beside an open database only if that is encrypted', async () => {

@@ -4,7 +4,7 @@ import suite from 'abstract-level/test/index.js';
 import tape from 'tape';
 import { describe, expect, it } from 'vitest';
 import { ClusterLevel, type LevelOptions } from '../../src/level/index.js';
-import { startCluster, timesOf } from '../simulated-cluster.js';
+import { startCluster, timesOf } from '../support/simulated-cluster.js';
 import { MemberLevel, SimLevel } from './sim-level.js';
 
 /** Lets Node confirm that two values are equal, because tape's comparison would take half of the time. tape still judges all others. */

@@ -3,7 +3,7 @@ import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { openDb } from '../../src/api/open.js';
 import { ClusterScan } from '../../src/client/cluster-scan.js';
 import { newEnv } from '../api/fixture.js';
-import { intercept } from '../client/intercept.js';
+import { intercept } from '../client/support/intercept.js';
 import { ENCODINGS, startClusterForm } from '../conformance/forms.js';
 import { FORMS, isOpen, keysIn, testOn } from './tickets.js';
 

@@ -5,7 +5,7 @@ import { TableWriter } from '../../src/engine/external/table-writer.js';
 import { CHANGES_DIRECTORY } from '../../src/engine/files/file-names.js';
 import type { Db } from '../../src/index.js';
 import { newEnv } from '../api/fixture.js';
-import { intercept, refusal } from '../client/intercept.js';
+import { intercept, refusal } from '../client/support/intercept.js';
 import {
   ENCODINGS,
   type Form,

@@ -1,7 +1,7 @@
 /** Measures what ended live lists leave behind. It runs the build in a separate process. */
 import { pathToFileURL } from 'node:url';
 import { expect, it } from 'vitest';
-import { ROOT, runNode } from '../cli/spawn.js';
+import { ROOT, runNode } from '../commands/support/spawn.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 
 /** The lists end with `break`, with a signal of their own and with an error. Those that break share a signal that never aborts. */

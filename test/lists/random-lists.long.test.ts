@@ -15,7 +15,7 @@ import {
   startEmbedded,
   storedKey,
 } from '../conformance/forms.js';
-import { seeds } from '../depth.js';
+import { seeds } from '../support/depth.js';
 import { FollowedList, type Version } from './followed-list.js';
 import {
   compare,

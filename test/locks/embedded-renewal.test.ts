@@ -1,7 +1,7 @@
 /** A transaction that reserves a hot key stalls the write queue of an embedded database. Renewals must not wait in that queue. */
 import { expect, it } from 'vitest';
 import { openDb } from '../../src/api/open.js';
-import { ENGINE, SimulatedWorld } from '../simulated-world.js';
+import { ENGINE, SimulatedWorld } from '../support/simulated-world.js';
 
 it('keeps a lock whose lease is shorter than a reservation', async () => {
   const world = new SimulatedWorld(1);

@@ -6,8 +6,8 @@ import { NokvError, TimeoutError } from '../../src/base/errors.js';
 import { Nodes } from '../../src/client/routing/nodes.js';
 import { LockRows } from '../../src/locks/lock-rows.js';
 import type { Leader, Lock } from '../../src/locks/types.js';
-import { startCluster } from '../simulated-cluster.js';
-import { ENGINE, SimulatedWorld } from '../simulated-world.js';
+import { startCluster } from '../support/simulated-cluster.js';
+import { ENGINE, SimulatedWorld } from '../support/simulated-world.js';
 
 const TEXTS = { keyEncoding: 'utf8', valueEncoding: 'json' } as const;
 const LOST = { code: 'NOKV_LOCK_LOST' };

@@ -9,8 +9,8 @@ import {
   MAGIC_WAL,
   scanRecords,
 } from '../../src/log/record-log.js';
-import { repetitions } from '../depth.js';
-import { thrownBy } from '../outcomes.js';
+import { repetitions } from '../support/depth.js';
+import { thrownBy } from '../support/outcomes.js';
 import { FakeFs } from './fake-fs.js';
 
 const INIT = { fileNumber: 5, identity: '0123456789abcdef', bootId: 'boot-a' };

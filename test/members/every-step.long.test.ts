@@ -2,8 +2,8 @@ import { expect, it, onTestFinished } from 'vitest';
 import { Requests } from '../../src/members/member/requests.js';
 import type { Violation } from '../../src/sim/violation.js';
 import { sampler } from '../crash/sampler.js';
-import { stride } from '../depth.js';
-import { patch } from '../patch.js';
+import { stride } from '../support/depth.js';
+import { patch } from '../support/patch.js';
 import { type Death, dieAtStep } from './every-step.js';
 
 /** Lets the owner die at a sample of its steps. Returns the steps of the first run with a violation, or else the sample. */

@@ -7,7 +7,7 @@ import { CALM_MS, Group, type Life } from '../../src/sim/scenarios/members/group
 import { MEMBERS } from '../../src/sim/scenarios/members/members.js';
 import { MemberBank } from '../../src/sim/scenarios/members/transactions.js';
 import type { Violation } from '../../src/sim/violation.js';
-import { IS_FULL } from '../depth.js';
+import { IS_FULL } from '../support/depth.js';
 
 export type Death = 'kill' | 'power';
 

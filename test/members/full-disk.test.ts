@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { publishSocket } from '../../src/env/members/workdir-sockets.js';
-import { hasLinux } from '../requires.js';
+import { hasLinux } from '../support/requires.js';
 
 // On ext4, a directory and the content of .gitignore each take a block, and a socket takes none.
 vi.mock('node:fs', async (importOriginal) => {

@@ -19,7 +19,7 @@ import { surveyWorkdir } from '../../src/diagnose/inspect/survey-workdir.js';
 import { open } from '../../src/index.js';
 import { Level } from '../../src/level/index.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { hasLinux, hasProgram } from '../requires.js';
+import { hasLinux, hasProgram } from '../support/requires.js';
 import { install, MemberProcess } from './member-process.js';
 
 function repository(): { workdir: string; git: (...args: string[]) => string } {

@@ -5,7 +5,7 @@ import { TableWriter } from '../../src/engine/external/table-writer.js';
 import { checkWorkdir } from '../../src/engine/inspect/check-workdir.js';
 import { SYSTEM_FAMILY } from '../../src/requests/families.js';
 import { createDbEnv, rowsOf, text } from '../engine/db-fixture.js';
-import { createFile } from '../files.js';
+import { createFile } from '../support/files.js';
 import { LocalMachine } from './local-machine.js';
 import { killOwner } from './owner-death.js';
 

@@ -7,7 +7,7 @@ import { createInterface } from 'node:readline';
 import { setImmediate } from 'node:timers/promises';
 import { onTestFinished } from 'vitest';
 import { isStopped } from '../../scripts/lib/stopped.js';
-import { cleanEnv, ROOT } from '../cli/spawn.js';
+import { cleanEnv, ROOT } from '../commands/support/spawn.js';
 import { suiteDirectory } from '../env/temp-directory.js';
 
 const MEMBER_PROGRAM = join(import.meta.dirname, 'fixtures', 'member-process.cjs');

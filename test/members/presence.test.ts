@@ -11,7 +11,7 @@ import { throughLink } from '../../src/env/members/workdir-sockets.js';
 import { NodeFs } from '../../src/env/node-fs.js';
 import { createNodeHost } from '../../src/env/node-host.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { hasPosix } from '../requires.js';
+import { hasPosix } from '../support/requires.js';
 
 vi.mock('../../src/env/platform/sockets.js', async (importOriginal) => ({
   ...(await importOriginal<object>()),

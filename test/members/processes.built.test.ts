@@ -5,7 +5,7 @@ import { connect } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { hasPosix } from '../requires.js';
+import { hasPosix } from '../support/requires.js';
 import { MemberProcess, numbers, ownerPid, startAdds } from './member-process.js';
 
 describe('members in real processes', () => {

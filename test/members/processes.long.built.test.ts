@@ -4,9 +4,9 @@ import { linkSync, lstatSync, mkdirSync, readFileSync, symlinkSync, writeFileSyn
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { outputOf, ROOT, runAsync } from '../cli/spawn.js';
+import { outputOf, ROOT, runAsync } from '../commands/support/spawn.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { hasLinux, hasProgram } from '../requires.js';
+import { hasLinux, hasProgram } from '../support/requires.js';
 import { install, MemberProcess, numbers, ownerPid, startAdds } from './member-process.js';
 
 const WITHOUT_ADDON = install({ hasAddon: false });

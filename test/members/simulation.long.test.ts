@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { FAULT_KINDS } from '../../src/sim/plan.js';
 import { runSeeds } from '../../src/sim/run-seeds.js';
-import { IS_FULL, repetitions } from '../depth.js';
+import { IS_FULL, repetitions } from '../support/depth.js';
 
 it('members keep their guarantees under all faults', async () => {
   const seeds = repetitions(2, 4);

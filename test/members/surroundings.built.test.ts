@@ -5,7 +5,7 @@ import { takeDirectoryLock } from '../env/fixtures/lock-site.js';
 import { isHolderAlive } from '../../src/env/members/holder-probe.js';
 import { createNodeHost } from '../../src/env/node-host.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { hasPosix } from '../requires.js';
+import { hasPosix } from '../support/requires.js';
 import { MemberProcess } from './member-process.js';
 
 describe('a member', () => {

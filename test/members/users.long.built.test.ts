@@ -4,7 +4,7 @@ import { chmodSync, chownSync, lstatSync, mkdirSync, readdirSync } from 'node:fs
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { hasLinux, hasOptional } from '../requires.js';
+import { hasLinux, hasOptional } from '../support/requires.js';
 import {
   install,
   type Installation,

@@ -7,7 +7,7 @@
  */
 import type { Prng } from '../../src/base/prng.js';
 import { Prng as Random } from '../../src/base/prng.js';
-import { forbidHostSyncs } from '../host-syncs.js';
+import { forbidHostSyncs } from '../support/host-syncs.js';
 import { type Db, openDb } from '../../src/engine/db.js';
 import type { ReadOptions } from '../../src/engine/requests.js';
 import type { BatchInput } from '../../src/requests/types.js';
@@ -23,7 +23,7 @@ import { randomSteps } from '../../src/sim/env/sim-executor.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
 import { SIM_START_MS, SimClock } from '../../src/sim/env/sim-clock.js';
 import { createSimEnv, type SimEnv } from '../../src/sim/env/sim-env.js';
-import { MODEL_FAMILIES } from '../model.js';
+import { MODEL_FAMILIES } from '../support/model.js';
 import { type Answer, keyOf, moved, textOf, textOfRows, textOfStored } from './answers.js';
 import { type Burst, DbTransactions } from './db-transactions.js';
 import { ModelRun } from './model-run.js';

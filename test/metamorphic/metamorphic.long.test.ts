@@ -1,5 +1,5 @@
 import { afterAll, describe, expect, it } from 'vitest';
-import { IS_REPLAY, seeds } from '../depth.js';
+import { IS_REPLAY, seeds } from '../support/depth.js';
 import { checkPrograms } from './check-programs.js';
 import { SKIP_HOOKS } from './option-sets.js';
 

@@ -11,7 +11,7 @@ import {
   type ModelSnapshot,
   type ModelWrite,
   nextSeq,
-} from '../model.js';
+} from '../support/model.js';
 import { type Answer, differenceOf, STORED_PARTS, storedOf } from './answers.js';
 import { ModelIterator } from './model-iterator.js';
 import type { Forecast } from './model-transaction.js';

@@ -11,7 +11,7 @@ import type {
   ModelRow,
   ModelSnapshot,
   ModelWrite,
-} from '../model.js';
+} from '../support/model.js';
 import { ModelIterator } from './model-iterator.js';
 import type { Move } from './program.js';
 

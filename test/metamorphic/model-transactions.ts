@@ -2,7 +2,7 @@
  * Runs transaction steps on the model. It predicts which transactions commit, and accepts the database's result where both outcomes are
  * allowed.
  */
-import type { Model, ModelSnapshot, ModelWrite } from '../model.js';
+import type { Model, ModelSnapshot, ModelWrite } from '../support/model.js';
 import { type Answer, differenceOf } from './answers.js';
 import { type Forecast, ModelTransaction, ModelTransactionIterator } from './model-transaction.js';
 import type { WriteSpec } from './program.js';

@@ -8,7 +8,7 @@
  */
 import { Prng } from '../../src/base/prng.js';
 import type { Durability } from '../../src/engine/options.js';
-import { MODEL_FAMILIES, type ModelFamily, type ModelRange } from '../model.js';
+import { MODEL_FAMILIES, type ModelFamily, type ModelRange } from '../support/model.js';
 import { type TransactionStep, TXN_SLOTS } from './transaction-steps.js';
 
 /** Describes a value, whose bytes valueText generates. */

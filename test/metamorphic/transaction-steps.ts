@@ -1,7 +1,7 @@
 /** The steps of transactions. A step that names an empty slot does nothing (program.ts). */
 import type { Durability } from '../../src/engine/options.js';
 import type { Isolation } from '../../src/engine/txn/transaction.js';
-import type { ModelFamily } from '../model.js';
+import type { ModelFamily } from '../support/model.js';
 import type { Move, ScanSpec, WriteSpec } from './program.js';
 
 export type TransactionStep =

@@ -148,7 +148,7 @@ describe('startMetricsServer', () => {
 
 it('serves TLS to clients that have a certificate', async () => {
   const [cert, key] = ['cert', 'key'].map((name) =>
-    readFileSync(`test/cli/fixtures/tls/${name}.pem`),
+    readFileSync(`test/support/tls/${name}.pem`),
   ) as [Buffer, Buffer];
   const source = { stats: () => ({}), health: () => '' };
   const secured = await startMetricsServer(source, {}, { cert, key, ca: cert });

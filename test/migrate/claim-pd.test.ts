@@ -4,8 +4,8 @@ import { checkClaim, claimPd } from '../../src/migrate/claim-pd.js';
 import { PdService } from '../../src/pd/pd-service.js';
 import { CLUSTER_VERSION_MAX, newClusterRecord } from '../../src/rpc/messages/cluster-record.js';
 import { pdMemberOf } from '../../src/rpc/pd-region.js';
-import { wrapMethod } from '../patch.js';
-import { type SimulatedCluster, startCluster } from '../simulated-cluster.js';
+import { wrapMethod } from '../support/patch.js';
+import { type SimulatedCluster, startCluster } from '../support/simulated-cluster.js';
 
 const startPd = (): Promise<SimulatedCluster> => startCluster({ stores: [], pdSize: 3 });
 

@@ -12,7 +12,7 @@ import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import { digestDatabase } from '../../src/migrate/digest-database.js';
 import { sumOfFamilies } from '../../src/engine/digest/family-totals.js';
 import { EMPTY_KEY } from '../../src/redis/backend/embedded/layout.js';
-import { repetitions } from '../depth.js';
+import { repetitions } from '../support/depth.js';
 import { createDbEnv, killAndReopen, openSim, reopen, WORKDIR } from '../engine/db-fixture.js';
 import { naiveDigest, OPTIONS, writeAnything } from './digest-fixture.js';
 import { carry } from '../engine/region/exported-tables.js';

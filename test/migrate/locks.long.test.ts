@@ -4,9 +4,9 @@ import type { Env } from '../../src/base/env.js';
 import { type Db, openDb } from '../../src/engine/db.js';
 import { decideLocks } from '../../src/engine/region/stored-locks.js';
 import { rollBackWorkdir } from '../../src/migrate/migrate-workdir.js';
-import { halfCommitter } from '../client/half-committer.js';
-import { type SimulatedCluster, startCluster } from '../simulated-cluster.js';
-import { text } from '../utf8.js';
+import { halfCommitter } from '../client/support/half-committer.js';
+import { type SimulatedCluster, startCluster } from '../support/simulated-cluster.js';
+import { text } from '../support/utf8.js';
 
 const HOST = '10.0.0.1';
 const WHOLE = 'a=new b=old h=new j=old z=new';

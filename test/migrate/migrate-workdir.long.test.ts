@@ -11,7 +11,7 @@ import { systemPut } from '../../src/raftstore/system-rows.js';
 import { adoptClusterId } from '../../src/migrate/init.js';
 import { rollBackWorkdir } from '../../src/migrate/migrate-workdir.js';
 import { sampler } from '../crash/sampler.js';
-import { IS_FULL, repetitions, stride } from '../depth.js';
+import { IS_FULL, repetitions, stride } from '../support/depth.js';
 import {
   again,
   contentIn,

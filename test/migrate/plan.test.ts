@@ -12,7 +12,7 @@ import { FORMAT_VERSION } from '../../src/log/format-version.js';
 import { runWhole } from '../../src/base/time/sliced-work.js';
 import { type Plan, type PlanFacts, planMigration } from '../../src/migrate/plan.js';
 import { createDbEnv } from '../engine/db-fixture.js';
-import { createFile } from '../files.js';
+import { createFile } from '../support/files.js';
 
 const WORKDIR = '/it is data';
 const PLACE = `--workdir ${shellWord(WORKDIR)}`;

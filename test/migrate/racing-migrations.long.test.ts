@@ -9,7 +9,7 @@ import { dryRun, runOnto, type RunOptions } from '../../src/migrate/run.js';
 import { startPdMember } from '../../src/node/pd/member.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { LoopbackStores } from '../node/loopback-stores.js';
-import { freePorts } from '../ports.js';
+import { freePorts } from '../support/ports.js';
 
 const at = (port: number): string => `127.0.0.1:${port}`;
 

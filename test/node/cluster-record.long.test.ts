@@ -11,8 +11,8 @@ import type * as Records from '../../src/rpc/messages/cluster-record.js';
 import type * as Greeting from '../../src/rpc/net/handshake.js';
 import type { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import type { ClusterNode, NodeOptions } from '../../src/node/store/node.js';
-import { PORT, SimulatedCluster, timesOf } from '../simulated-cluster.js';
-import { SimulatedWorld } from '../simulated-world.js';
+import { PORT, SimulatedCluster, timesOf } from '../support/simulated-cluster.js';
+import { SimulatedWorld } from '../support/simulated-world.js';
 import { newCollectionId } from '../../src/redis/keyspace/element-keys.js';
 
 /** The head of a local collection beside a key, or without one of a far collection. */

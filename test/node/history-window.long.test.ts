@@ -10,8 +10,8 @@ import { timestampOf } from '../../src/base/time/timestamp.js';
 import { BLANK_RECORD } from '../../src/rpc/messages/cluster-record.js';
 import { SeedHooks } from '../../src/sim/hooks.js';
 import { readKeptHistory } from '../../src/diagnose/inspect/kept-history.js';
-import { SimulatedCluster, timesOf } from '../simulated-cluster.js';
-import { text } from '../utf8.js';
+import { SimulatedCluster, timesOf } from '../support/simulated-cluster.js';
+import { text } from '../support/utf8.js';
 
 const TIMES = timesOf(250);
 

@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { KIND_DELETE, KIND_PUT } from '../../src/engine/entry.js';
 import { FAMILY_DEFAULT } from '../../src/engine/key.js';
 import type { ClusterNode } from '../../src/node/store/node.js';
-import { type SimulatedCluster, startCluster, timesOf } from '../simulated-cluster.js';
+import { type SimulatedCluster, startCluster, timesOf } from '../support/simulated-cluster.js';
 
 const OFTEN = { intervalMs: 1_000, bytesPerSecond: 2 ** 26 };
 const KEY = Buffer.from('n1');

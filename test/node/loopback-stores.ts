@@ -5,7 +5,7 @@ import { SILENT_LOG } from '../../src/base/env.js';
 import { createNodeEnv } from '../../src/env/node-env.js';
 import { type ClusterNode, type NodeOptions, startNode } from '../../src/node/store/node.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { freePorts } from '../ports.js';
+import { freePorts } from '../support/ports.js';
 
 export class LoopbackStores {
   readonly nodes: ClusterNode[] = [];

@@ -7,9 +7,9 @@ import { SILENT_LOG } from '../../src/base/env.js';
 import type { Call, RpcResponse } from '../../src/rpc/messages/calls.js';
 import { startNode } from '../../src/node/store/node.js';
 import { suiteDirectory } from '../env/temp-directory.js';
-import { freePort } from '../ports.js';
+import { freePort } from '../support/ports.js';
 import { requestFor } from '../rpc/request-for.js';
-import { utf8 } from '../utf8.js';
+import { utf8 } from '../support/utf8.js';
 import { startThreeStores } from './loopback-stores.js';
 
 const envOf = () => createNodeEnv({ log: SILENT_LOG });

@@ -1,10 +1,10 @@
-/** The topology file of `nokv redis --raft-config`. test/cli/cluster-redis.long.built.test.ts connects to a real cluster. */
+/** The topology file of `nokv redis --raft-config`. test/commands/cluster/cluster-redis.long.built.test.ts connects to a real cluster. */
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it, onTestFinished } from 'vitest';
 import Redis from '../../src/commands/redis/index.js';
 import { clusterOfFile } from '../../src/node/redis/cluster-of-file.js';
-import { runInProcess } from '../cli/in-process.js';
+import { runInProcess } from '../commands/support/in-process.js';
 import { goForm } from '../config/go-form.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 

@@ -3,7 +3,7 @@ import { build } from 'esbuild';
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { ROOT, runNode } from '../cli/spawn.js';
+import { ROOT, runNode } from '../commands/support/spawn.js';
 import { Project } from './project.js';
 
 const LEVEL = `

@@ -5,8 +5,8 @@
 import { mkdtempSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { ROOT } from '../cli/spawn.js';
-import { hasOptional } from '../requires.js';
+import { ROOT } from '../commands/support/spawn.js';
+import { hasOptional } from '../support/requires.js';
 import { Project } from './project.js';
 
 const project = new Project();

@@ -2,8 +2,8 @@
 import { readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { ROOT } from '../cli/spawn.js';
-import { IS_FULL } from '../depth.js';
+import { ROOT } from '../commands/support/spawn.js';
+import { IS_FULL } from '../support/depth.js';
 import { Project } from './project.js';
 
 const DIRECTIVE = '// @ts-expect-error ';

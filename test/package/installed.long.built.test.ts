@@ -2,8 +2,8 @@
 import { existsSync, readdirSync, readFileSync, renameSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { outputOf, ROOT, runAsync, runNode } from '../cli/spawn.js';
-import { V8_FLAGS } from '../v8-flags.js';
+import { outputOf, ROOT, runAsync, runNode } from '../commands/support/spawn.js';
+import { V8_FLAGS } from '../support/v8-flags.js';
 import { packedFiles, Project } from './project.js';
 import { RELEASED_PROGRAM } from './released-program.js';
 import { TYPED_PROGRAM } from './typed-program.js';

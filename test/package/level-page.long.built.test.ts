@@ -2,7 +2,7 @@
 import { readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { ROOT } from '../cli/spawn.js';
+import { ROOT } from '../commands/support/spawn.js';
 import { Project } from './project.js';
 
 const project = new Project();

@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join, posix } from 'node:path';
 import ts from 'typescript';
 import { describe, expect, it } from 'vitest';
-import { ROOT } from '../cli/spawn.js';
+import { ROOT } from '../commands/support/spawn.js';
 
 /**
  * Every module that importing `file` loads, by path or by package name; with `onDemand` also what is loaded later,

@@ -4,7 +4,7 @@
  */
 import { cpSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { ROOT, type Run, runNode } from '../cli/spawn.js';
+import { ROOT, type Run, runNode } from '../commands/support/spawn.js';
 import { suiteDirectory } from '../env/temp-directory.js';
 
 export class Project {

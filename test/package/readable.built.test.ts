@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { SourceMap, type SourceMapPayload, type SourceMapping } from 'node:module';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { ROOT, runNode } from '../cli/spawn.js';
+import { ROOT, runNode } from '../commands/support/spawn.js';
 
 describe('an uncaught error', () => {
   /** Returns the line of code that Node prints above the stack trace. */

@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { runAsync } from '../cli/spawn.js';
+import { runAsync } from '../commands/support/spawn.js';
 import { blocksOf } from '../docs/markdown.js';
 import {
   GOLDEN_KEYS,
@@ -12,7 +12,7 @@ import {
 } from '../engine/golden/encrypted-files.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { OneNodeCluster } from '../redis/backend/cluster/cluster-fixture.js';
-import { hasProgram } from '../requires.js';
+import { hasProgram } from '../support/requires.js';
 import { Project } from './project.js';
 
 /** The calls that both forms have. The keys `ada` and `tim` are in different regions of the cluster. */

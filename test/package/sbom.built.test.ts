@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { ROOT } from '../cli/spawn.js';
+import { ROOT } from '../commands/support/spawn.js';
 
 interface Package {
   readonly name: string;

@@ -4,7 +4,7 @@
  */
 import { pathToFileURL } from 'node:url';
 import { expect, it } from 'vitest';
-import { ROOT, runNode } from '../cli/spawn.js';
+import { ROOT, runNode } from '../commands/support/spawn.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 
 const PROGRAM = `

@@ -7,7 +7,7 @@ import { ALL_KEYS } from '../../src/redis/backend.js';
 import { ClusterBackend } from '../../src/redis/backend/cluster/cluster-backend.js';
 import { callOnce } from '../../src/rpc/net/call-once.js';
 import { clusterSurvey } from '../../src/diagnose/cluster-survey.js';
-import { patch } from '../patch.js';
+import { patch } from '../support/patch.js';
 import { TimeWorld } from './time-world.js';
 
 type Db = TypedClient<string, string>;

@@ -4,7 +4,7 @@ import { LoadHistory, STORES_MAX, TEXTS_MAX } from '../../src/pd/dashboard/load-
 import { SLOT_MS, SLOTS_MAX } from '../../src/pd/dashboard/store-history.js';
 import type { LoadView } from '../../src/pd/dashboard/view-types.js';
 import type { Member, NodeStatus } from '../../src/rpc/messages/status.js';
-import { SimulatedCluster } from '../simulated-cluster.js';
+import { SimulatedCluster } from '../support/simulated-cluster.js';
 import { regionOf, statusOf } from './reports.js';
 
 const TOTALS = { rows: 7, bytes: 900 };

@@ -1,6 +1,6 @@
 /** What a node's flags name is only a starting point: PD's other members are learned, and removed stores are ignored. */
 import { describe, expect, it } from 'vitest';
-import { succeeds } from '../outcomes.js';
+import { succeeds } from '../support/outcomes.js';
 import { SpreadingWorld } from './spreading-world.js';
 
 /** True if store 1 reaches PD's leader within a few seconds. */

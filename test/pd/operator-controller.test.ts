@@ -5,7 +5,7 @@ import { OperatorController, type StoreCaller } from '../../src/pd/operator-cont
 import { Registry } from '../../src/pd/registry.js';
 import { DEFAULT_SCHEDULE } from '../../src/pd/schedule/snapshot.js';
 import type { SnapshotStatus } from '../../src/rpc/messages/status.js';
-import { SimulatedWorld } from '../simulated-world.js';
+import { SimulatedWorld } from '../support/simulated-world.js';
 import { regionOf, snapshotStatus, statusOf } from './reports.js';
 
 describe('OperatorController', () => {

@@ -4,7 +4,7 @@ import { joinPd } from '../../src/node/pd/serve-pd.js';
 import { PdLink } from '../../src/pd/link/pd-link.js';
 import { Machine, type MachineOptions } from '../../src/sim/world/machine.js';
 import { WORLD_START_MS } from '../../src/sim/world/world.js';
-import { SimulatedCluster } from '../simulated-cluster.js';
+import { SimulatedCluster } from '../support/simulated-cluster.js';
 import { TimestampJudge } from './timestamp-judge.js';
 
 export class PdWorld extends SimulatedCluster {

@@ -3,8 +3,8 @@ import { Prng } from '../../src/base/prng.js';
 import { wallMsOf } from '../../src/base/time/timestamp.js';
 import type { PdLink } from '../../src/pd/link/pd-link.js';
 import { Timestamps } from '../../src/pd/tso/timestamps.js';
-import { repetitions } from '../depth.js';
-import { all, patch, type Undo } from '../patch.js';
+import { repetitions } from '../support/depth.js';
+import { all, patch, type Undo } from '../support/patch.js';
 import { PdWorld } from './pd-world.js';
 
 /** Requests timestamps in a loop until `isOver` returns true. */

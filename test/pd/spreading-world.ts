@@ -3,7 +3,7 @@ import type { ScheduleOptions } from '../../src/pd/schedule/snapshot.js';
 import type { StoresReport } from '../../src/rpc/messages/pd.js';
 import { LIST_STORES } from '../../src/client/admin/stores.js';
 import type { NodeOptions } from '../../src/node/store/node.js';
-import { type ClusterOptions, SimulatedCluster, timesOf } from '../simulated-cluster.js';
+import { type ClusterOptions, SimulatedCluster, timesOf } from '../support/simulated-cluster.js';
 
 export const DEAD_MS = 20_000;
 const times = timesOf(100);

@@ -2,8 +2,8 @@
 import { connectWithEnv, type TypedClient } from '../../src/client/index.js';
 import type { PdMemberOptions } from '../../src/node/pd/member.js';
 import { WORLD_START_MS } from '../../src/sim/world/world.js';
-import { type NodeName, SimulatedCluster, timesOf } from '../simulated-cluster.js';
-import { regionsCutAt } from '../simulated-world.js';
+import { type NodeName, SimulatedCluster, timesOf } from '../support/simulated-cluster.js';
+import { regionsCutAt } from '../support/simulated-world.js';
 
 const times = timesOf(100);
 

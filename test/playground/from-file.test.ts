@@ -15,10 +15,10 @@ import { readStoreConfig } from '../../src/node/store/store-config.js';
 import { Playground } from '../../src/playground/playground.js';
 import { HardState } from '../../src/raft/core/index.js';
 import { RaftLogStore } from '../../src/raft/log/raft-log-store.js';
-import { runInProcess } from '../cli/in-process.js';
+import { runInProcess } from '../commands/support/in-process.js';
 import { goForm } from '../config/go-form.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { freePorts } from '../ports.js';
+import { freePorts } from '../support/ports.js';
 
 const spawned = vi.hoisted((): (readonly string[])[] => []);
 

@@ -9,7 +9,7 @@ import { encodeRegionEntry, type RegionEntry } from '../../src/raftstore/region/
 import type { RegionMeta } from '../../src/raftstore/region/metadata.js';
 import { deletion } from '../../src/raftstore/write/write-evaluator.js';
 import { createSimEnv } from '../../src/sim/env/sim-env.js';
-import { utf8 } from '../utf8.js';
+import { utf8 } from '../support/utf8.js';
 import { metaOf } from './region-meta.js';
 
 const REGION = metaOf(1, '', 'm');

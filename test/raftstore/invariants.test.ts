@@ -14,8 +14,8 @@ import type { RegionMeta } from '../../src/raftstore/region/metadata.js';
 import { SnapshotInstaller } from '../../src/raftstore/snapshot/install.js';
 import { Proposals } from '../../src/raftstore/write/proposals.js';
 import { deletion } from '../../src/raftstore/write/write-evaluator.js';
-import { wrapMethod } from '../patch.js';
-import { utf8 } from '../utf8.js';
+import { wrapMethod } from '../support/patch.js';
+import { utf8 } from '../support/utf8.js';
 import { IDS, putCall } from './store-group.js';
 import { TwoRegions } from './two-regions.js';
 

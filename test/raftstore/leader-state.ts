@@ -23,7 +23,7 @@ import type { ResolveCall, TransactionId } from '../../src/rpc/messages/txn.js';
 import { SIM_START_MS } from '../../src/sim/env/sim-clock.js';
 import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import { createDbEnv } from '../engine/db-fixture.js';
-import { utf8 } from '../utf8.js';
+import { utf8 } from '../support/utf8.js';
 import { metaOf } from './region-meta.js';
 import { put } from './two-regions.js';
 

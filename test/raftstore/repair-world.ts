@@ -3,8 +3,8 @@ import type { ClusterAdmin } from '../../src/client/admin/cluster-admin.js';
 import type { Peer } from '../../src/raftstore/peer.js';
 import type { InitialRegion } from '../../src/raftstore/region/initial-regions.js';
 import type { MemFs } from '../../src/sim/env/mem-fs.js';
-import { type ClusterOptions, SimulatedCluster, timesOf } from '../simulated-cluster.js';
-import { regionsCutAt } from '../simulated-world.js';
+import { type ClusterOptions, SimulatedCluster, timesOf } from '../support/simulated-cluster.js';
+import { regionsCutAt } from '../support/simulated-world.js';
 
 export const WORKDIR = '/store';
 export const DEAD_MS = 20_000;

@@ -21,7 +21,7 @@ import type { PeerMessage } from '../../src/rpc/messages/peer.js';
 import type { Transport } from '../../src/rpc/services.js';
 import { UNCOMPRESSED } from '../engine/db-fixture.js';
 import { requestFor } from '../rpc/request-for.js';
-import { utf8 } from '../utf8.js';
+import { utf8 } from '../support/utf8.js';
 
 export const IDS = [1, 2, 3] as const;
 export const TICK_MS = 100;

@@ -5,8 +5,8 @@ import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import type { OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
 import type { Peer } from '../../src/raftstore/peer.js';
 import type { RpcResponse } from '../../src/rpc/messages/calls.js';
-import { repetitions } from '../depth.js';
-import { utf8 } from '../utf8.js';
+import { repetitions } from '../support/depth.js';
+import { utf8 } from '../support/utf8.js';
 import { IDS, putCall, startGroup, StoreGroup, TICK_MS } from './store-group.js';
 
 describe('a group of stores', () => {

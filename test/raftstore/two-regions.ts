@@ -10,7 +10,7 @@ import type { NodeStatus } from '../../src/rpc/messages/status.js';
 import type { ResolveStep, TransactionId } from '../../src/rpc/messages/txn.js';
 import type { OpenedStore } from '../../src/raftstore/lifecycle/open-store.js';
 import type { Peer } from '../../src/raftstore/peer.js';
-import { utf8 } from '../utf8.js';
+import { utf8 } from '../support/utf8.js';
 import { type GroupOptions, IDS, StoreGroup } from './store-group.js';
 
 const BORDER = utf8('m');

@@ -14,7 +14,7 @@ import { type Ending, smallWorkdir, TINY, type Workdir } from '../crash/damage.j
 import { History } from '../crash/history.js';
 import { WORKDIR } from '../crash/simulation.js';
 import { filesBelow } from '../engine/db-fixture.js';
-import { truncate } from '../files.js';
+import { truncate } from '../support/files.js';
 import type { Expected, Situation } from './verdict.js';
 
 /** Corrupts the disk, and returns the expected result of opening it. */

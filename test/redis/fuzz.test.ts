@@ -3,7 +3,7 @@
  */
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
-import { seeds } from '../depth.js';
+import { seeds } from '../support/depth.js';
 import type { MemClient } from './mem-net.js';
 import { GatewayFixture, request } from './gateway-fixture.js';
 

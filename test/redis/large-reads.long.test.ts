@@ -6,7 +6,7 @@ import { createNodeEnv } from '../../src/env/node-env.js';
 import { ClusterReader } from '../../src/redis/backend/cluster/cluster-reader.js';
 import { DATA_COMMANDS } from '../../src/redis/commands/data-commands.js';
 import { Steps } from '../../src/redis/large-reads/steps.js';
-import { patch } from '../patch.js';
+import { patch } from '../support/patch.js';
 import { OneNodeCluster } from './backend/cluster/cluster-fixture.js';
 import { embedded, type Peer, Peers } from './push/peers.js';
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
 import { BULK_BYTES_MAX, RespReader } from '../../src/redis/protocol/resp-reader.js';
-import { seeds } from '../depth.js';
+import { seeds } from '../support/depth.js';
 import { request } from './gateway-fixture.js';
 
 interface Outcome {

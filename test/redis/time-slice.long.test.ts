@@ -9,7 +9,7 @@ import { Batch } from '../../src/redis/backend/cluster/batch.js';
 import { SharedThread } from '../../src/redis/backend/cluster/shared-thread.js';
 import type { Workers } from '../../src/redis/backend/worker/worker-call.js';
 import { inlineWorkers } from '../../src/sim/nodes/gateway.js';
-import { patch } from '../patch.js';
+import { patch } from '../support/patch.js';
 import { OneNodeCluster } from './backend/cluster/cluster-fixture.js';
 import { embedded, Peers } from './push/peers.js';
 

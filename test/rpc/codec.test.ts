@@ -11,7 +11,7 @@ import { FrameReader } from '../../src/rpc/net/frame-reader.js';
 import { FrameWriter } from '../../src/rpc/net/frame-writer.js';
 import { readPeerMessage, writePeerMessage } from '../../src/rpc/messages/peer-codec.js';
 import { readRequest, writeRequest } from '../../src/rpc/messages/request-codec.js';
-import { repetitions, seeds } from '../depth.js';
+import { repetitions, seeds } from '../support/depth.js';
 import { snapshotStatus, statusOf } from '../pd/reports.js';
 import { RandomMessages } from './random-messages.js';
 

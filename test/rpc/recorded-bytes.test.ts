@@ -17,7 +17,7 @@ import { writeRequest } from '../../src/rpc/messages/request-codec.js';
 import { writeResponse } from '../../src/rpc/messages/response-codec.js';
 import { FrameWriter } from '../../src/rpc/net/frame-writer.js';
 import * as handshake from '../../src/rpc/net/handshake.js';
-import { utf8 } from '../utf8.js';
+import { utf8 } from '../support/utf8.js';
 import { RandomMessages } from './random-messages.js';
 import { samplesAt } from './sample-calls.js';
 

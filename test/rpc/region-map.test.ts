@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { Prng } from '../../src/base/prng.js';
 import { RegionMap, type RegionRange } from '../../src/rpc/region-map.js';
-import { seeds } from '../depth.js';
+import { seeds } from '../support/depth.js';
 
 const LAST = 26;
 const at = (place: number): Uint8Array | undefined =>

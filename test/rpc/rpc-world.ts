@@ -9,7 +9,7 @@ import { type PendingRequest, ClientConnection } from '../../src/rpc/net/client-
 import { type RpcServer, type RpcServerOptions, serveRpc } from '../../src/rpc/net/server.js';
 import { TurnOutbox } from '../../src/rpc/net/turn-outbox.js';
 import { Machine } from '../../src/sim/world/machine.js';
-import { SimulatedWorld } from '../simulated-world.js';
+import { SimulatedWorld } from '../support/simulated-world.js';
 import { requestFor } from './request-for.js';
 
 export const PORT = 20170;

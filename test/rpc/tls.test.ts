@@ -8,7 +8,7 @@ import { serveRpc } from '../../src/rpc/net/server.js';
 import { TurnOutbox } from '../../src/rpc/net/turn-outbox.js';
 import { answerOf, FakeService, SECRET } from './rpc-world.js';
 
-const pem = (name: string): Buffer => readFileSync(`test/cli/fixtures/tls/${name}.pem`);
+const pem = (name: string): Buffer => readFileSync(`test/support/tls/${name}.pem`);
 
 it('a client and a node communicate over mutual TLS, and other callers are refused', async () => {
   const [cert, key] = [pem('cert'), pem('key')];

@@ -2,9 +2,9 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { IS_FULL } from '../depth.js';
+import { IS_FULL } from '../support/depth.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { findProgram, hasLinux, hasProgram } from '../requires.js';
+import { findProgram, hasLinux, hasProgram } from '../support/requires.js';
 import { DRIVER_TIMEOUT, runProgram } from './run-driver.js';
 
 type Rows = Record<string, Record<string, number | null>>;

@@ -2,9 +2,9 @@ import { rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { IS_FULL, repetitions } from '../depth.js';
+import { IS_FULL, repetitions } from '../support/depth.js';
 import { DiskImages } from '../../scripts/drivers/chaos/disk-images.js';
-import { hasOptional } from '../requires.js';
+import { hasOptional } from '../support/requires.js';
 import { DRIVER_TIMEOUT, runDriver } from './run-driver.js';
 
 const obstacle = DiskImages.obstacle(join(tmpdir(), `nokv-disk-trial-${process.pid}`));

@@ -4,10 +4,10 @@ import { once } from 'node:events';
 import { cpSync, existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { expect, it, onTestFinished, vi } from 'vitest';
-import { cleanEnv, nokv, ROOT } from '../cli/spawn.js';
+import { cleanEnv, nokv, ROOT } from '../commands/support/spawn.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { reserveClusterPorts } from '../ports.js';
-import { hasPosix } from '../requires.js';
+import { reserveClusterPorts } from '../support/ports.js';
+import { hasPosix } from '../support/requires.js';
 
 reserveClusterPorts();
 

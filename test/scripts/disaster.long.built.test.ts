@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { repetitions } from '../depth.js';
+import { repetitions } from '../support/depth.js';
 import { DRIVER_TIMEOUT, POSITIVE, reportOf } from './run-driver.js';
 
 it('a real cluster is restored from its backup and its change log', DRIVER_TIMEOUT, async () => {

@@ -1,6 +1,6 @@
 /** Short runs of the drivers that test the embedded engine with real processes and real files. */
 import { describe, expect, it } from 'vitest';
-import { IS_FULL, repetitions } from '../depth.js';
+import { IS_FULL, repetitions } from '../support/depth.js';
 import { DRIVER_TIMEOUT, reportOf } from './run-driver.js';
 
 describe('the embedded engine', DRIVER_TIMEOUT, () => {

@@ -1,8 +1,8 @@
 /** Runs the recipes of docs/guides/frameworks.md in the real frameworks. The driver installs them from the npm registry. */
 import { spawnSync } from 'node:child_process';
 import { describe, expect, it } from 'vitest';
-import { IS_FULL } from '../depth.js';
-import { has, hasLinux } from '../requires.js';
+import { IS_FULL } from '../support/depth.js';
+import { has, hasLinux } from '../support/requires.js';
 import { DRIVER_TIMEOUT, POSITIVE, reportOf } from './run-driver.js';
 
 function hasNodeForNuxt(): boolean {

@@ -1,6 +1,6 @@
 import { isInClone, releaseOf, RELEASES } from '../../scripts/lib/releases.mjs';
-import { IS_FULL } from '../depth.js';
-import { hasOptional } from '../requires.js';
+import { IS_FULL } from '../support/depth.js';
+import { hasOptional } from '../support/requires.js';
 
 /** A condition for `it.runIf`: the git history has this release, and therefore all later ones. */
 export function hasRelease(version: string): boolean {

@@ -1,7 +1,7 @@
 /** A short run of the driver for several processes on one database. */
 import { describe, expect, it } from 'vitest';
-import { repetitions } from '../depth.js';
-import { hasLinux } from '../requires.js';
+import { repetitions } from '../support/depth.js';
+import { hasLinux } from '../support/requires.js';
 import { DRIVER_TIMEOUT, POSITIVE, reportOf } from './run-driver.js';
 
 describe.runIf(hasLinux())('several processes', DRIVER_TIMEOUT, () => {

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { repetitions } from '../depth.js';
-import { reserveClusterPorts } from '../ports.js';
+import { repetitions } from '../support/depth.js';
+import { reserveClusterPorts } from '../support/ports.js';
 import { DRIVER_TIMEOUT, reportOf } from './run-driver.js';
 
 reserveClusterPorts();

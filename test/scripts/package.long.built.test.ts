@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { IS_FULL } from '../depth.js';
-import { reserveClusterPorts } from '../ports.js';
+import { IS_FULL } from '../support/depth.js';
+import { reserveClusterPorts } from '../support/ports.js';
 import { DRIVER_TIMEOUT, runDriver } from './run-driver.js';
 
 reserveClusterPorts();

@@ -2,10 +2,10 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
-import { outputOf, ROOT, runAsync } from '../cli/spawn.js';
-import { IS_FULL } from '../depth.js';
-import { freePorts } from '../ports.js';
-import { has, hasLinux, hasProgram } from '../requires.js';
+import { outputOf, ROOT, runAsync } from '../commands/support/spawn.js';
+import { IS_FULL } from '../support/depth.js';
+import { freePorts } from '../support/ports.js';
+import { has, hasLinux, hasProgram } from '../support/requires.js';
 import { DRIVER_TIMEOUT, POSITIVE, reportOf, runDriver } from './run-driver.js';
 
 const TOUR = 'scripts/drivers/tour.mjs';

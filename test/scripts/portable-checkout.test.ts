@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { hasOptional } from '../requires.js';
+import { hasOptional } from '../support/requires.js';
 
 const ROOT = join(import.meta.dirname, '../..');
 const jsonOf = (file: string): unknown => JSON.parse(readFileSync(join(ROOT, file), 'utf8'));

@@ -1,8 +1,8 @@
 /** Short runs of the drivers that test the Redis gateway with real clients, and against a real Redis. */
 import { describe, expect, it } from 'vitest';
-import { IS_FULL, repetitions } from '../depth.js';
+import { IS_FULL, repetitions } from '../support/depth.js';
 import { hasRedis } from '../redis/commands/redis-process.js';
-import { hasOptional, hasProgram } from '../requires.js';
+import { hasOptional, hasProgram } from '../support/requires.js';
 import { DRIVER_TIMEOUT, POSITIVE, reportOf, runDriver } from './run-driver.js';
 
 const KILLED = { faults: { 'leader killed': { struck: POSITIVE } } };

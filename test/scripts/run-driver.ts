@@ -3,9 +3,9 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
-import { cleanEnv, ROOT } from '../cli/spawn.js';
-import { timeoutOf } from '../depth.js';
-import { V8_FLAGS } from '../v8-flags.js';
+import { cleanEnv, ROOT } from '../commands/support/spawn.js';
+import { timeoutOf } from '../support/depth.js';
+import { V8_FLAGS } from '../support/v8-flags.js';
 
 /** Only ends a driver that hangs. */
 export const DRIVER_TIMEOUT = { timeout: timeoutOf(900_000) };

@@ -4,7 +4,7 @@ import { Counts } from '../../src/sim/counts.js';
 import { FAULT_KINDS } from '../../src/sim/plan.js';
 import { addPlain } from '../../src/sim/report-json.js';
 import { COUNT_OF_KIND } from '../../src/sim/run-seeds.js';
-import { IS_FULL, repetitions, SEED } from '../depth.js';
+import { IS_FULL, repetitions, SEED } from '../support/depth.js';
 import { POSITIVE } from './run-driver.js';
 import { expectNoViolation, SEEDS_TIMEOUT } from './simulate.js';
 

@@ -1,5 +1,5 @@
 import { it } from 'vitest';
-import { repetitions, SEED } from '../depth.js';
+import { repetitions, SEED } from '../support/depth.js';
 import { expectNoViolation, SEEDS_TIMEOUT } from './simulate.js';
 
 it.each([

@@ -1,5 +1,5 @@
 import { it } from 'vitest';
-import { IS_FULL, repetitions, SEED } from '../depth.js';
+import { IS_FULL, repetitions, SEED } from '../support/depth.js';
 import { expectNoViolation, SEEDS_TIMEOUT } from './simulate.js';
 
 it.runIf(IS_FULL)(

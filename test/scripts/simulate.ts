@@ -1,6 +1,6 @@
 /** Runs many seeds of `nokv sim`. The build simulates faster than the sources do under vitest. */
 import { expect } from 'vitest';
-import { timeoutOf } from '../depth.js';
+import { timeoutOf } from '../support/depth.js';
 import { runProgram } from './run-driver.js';
 
 /** `.ci/run` gives simulations a low priority, so one of them can last as long as all tests of real processes together. */

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { IS_FULL } from '../depth.js';
+import { IS_FULL } from '../support/depth.js';
 import { DRIVER_TIMEOUT, reportOf } from './run-driver.js';
 
 it.runIf(IS_FULL)(

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { releaseOf, RELEASES } from '../../scripts/lib/releases.mjs';
-import { IS_FULL } from '../depth.js';
+import { IS_FULL } from '../support/depth.js';
 import { hasReleaseToRun } from './has-release.js';
 import { expectReleaseToKeepIndexes } from './released-writers.js';
 import { DRIVER_TIMEOUT, runDriver } from './run-driver.js';

@@ -13,12 +13,12 @@ import type { OpenOptions } from '../../src/engine/options.js';
 import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import { abandon, fingerprint, namedFiles, openOn, SMALL, WORKDIR } from '../crash/simulation.js';
-import { IS_REPLAY, seeds } from '../depth.js';
+import { IS_REPLAY, seeds } from '../support/depth.js';
 import { filesBelow } from '../engine/db-fixture.js';
 import { contentOf, differences } from './content.js';
 import { Ledger, pick } from './ledger.js';
 import { type Crash, type Ingested, MixedLife, type Plan } from './mixed-life.js';
-import { keyOfSeed } from '../encryption.js';
+import { keyOfSeed } from '../support/encryption.js';
 import { withKeys } from '../../src/base/encryption-keys/keys.js';
 
 const SEEDS = seeds(8, 20);

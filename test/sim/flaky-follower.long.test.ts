@@ -14,9 +14,9 @@ import { MemFs } from '../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import { History, readContent } from '../crash/history.js';
 import { abandon, openOn, SMALL, WORKDIR } from '../crash/simulation.js';
-import { seeds } from '../depth.js';
+import { seeds } from '../support/depth.js';
 import { randomWrites } from './random-writes.js';
-import { keyOfSeed } from '../encryption.js';
+import { keyOfSeed } from '../support/encryption.js';
 
 const SEEDS = seeds(6, 20);
 const STEPS = 120;

@@ -12,9 +12,9 @@ import { checkCrashed } from '../crash/crash-check.js';
 import { History, readContent } from '../crash/history.js';
 import { abandon, type Opened, openOn, SMALL } from '../crash/simulation.js';
 import { type Host, randomSteps, runSteps } from '../crash/workload.js';
-import { seeds } from '../depth.js';
+import { seeds } from '../support/depth.js';
 import { filesBelow } from '../engine/db-fixture.js';
-import { keyOfSeed } from '../encryption.js';
+import { keyOfSeed } from '../support/encryption.js';
 
 const SEEDS = seeds(10, 30);
 const LIVES = 4;

@@ -16,10 +16,10 @@ import { createSimEnv } from '../../src/sim/env/sim-env.js';
 import { checkCrashed } from '../crash/crash-check.js';
 import { History, readContent } from '../crash/history.js';
 import { abandon, fingerprint, openOn, SMALL, WORKDIR } from '../crash/simulation.js';
-import { seeds } from '../depth.js';
+import { seeds } from '../support/depth.js';
 import { failAnything, failWrite } from './random-faults.js';
 import { randomWrites } from './random-writes.js';
-import { keyOfSeed } from '../encryption.js';
+import { keyOfSeed } from '../support/encryption.js';
 import { withKeys } from '../../src/base/encryption-keys/keys.js';
 
 const SEEDS = seeds(30, 90);

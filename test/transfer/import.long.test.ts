@@ -9,9 +9,9 @@ import type { SimEnv } from '../../src/sim/env/sim-env.js';
 import { DbRows } from '../../src/transfer/rows/db-rows.js';
 import { importLines, type ImportOptions } from '../../src/transfer/import.js';
 import { encodeRow } from '../../src/transfer/lines/row-line.js';
-import { seeds } from '../depth.js';
+import { seeds } from '../support/depth.js';
 import { createDbEnv } from '../engine/db-fixture.js';
-import { rejectionOf } from '../outcomes.js';
+import { rejectionOf } from '../support/outcomes.js';
 
 const OPTIONS: ImportOptions = {
   source: 'rows.jsonl',

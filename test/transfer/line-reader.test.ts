@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { crc32Of } from '../../src/base/bytes/crc32.js';
 import { Prng } from '../../src/base/prng.js';
 import { LineReader } from '../../src/transfer/lines/line-reader.js';
-import { seeds } from '../depth.js';
+import { seeds } from '../support/depth.js';
 
 interface Line {
   text: string;

@@ -9,9 +9,9 @@ import { OWNER_ROWS } from '../../src/redis/keyspace/row-keys.js';
 import { ClusterRows } from '../../src/transfer/rows/cluster-rows.js';
 import { importLines } from '../../src/transfer/import.js';
 import { RegionStreams } from '../../src/transfer/rows/region-streams.js';
-import { intercept, refusal } from '../client/intercept.js';
-import { FOUR_REGIONS, type SimulatedCluster, startCluster } from '../simulated-cluster.js';
-import { text } from '../utf8.js';
+import { intercept, refusal } from '../client/support/intercept.js';
+import { FOUR_REGIONS, type SimulatedCluster, startCluster } from '../support/simulated-cluster.js';
+import { text } from '../support/utf8.js';
 
 const puts = (keys: string): RowWrite[] =>
   Array.from(keys, (key) => ({ type: 'put', key, value: '' }));

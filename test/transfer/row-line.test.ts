@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { MIB } from '../../src/base/limits.js';
 import { Prng } from '../../src/base/prng.js';
 import { encodeRow, parseRow, TRAILER } from '../../src/transfer/lines/row-line.js';
-import { seeds } from '../depth.js';
+import { seeds } from '../support/depth.js';
 
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 

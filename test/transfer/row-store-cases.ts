@@ -1,7 +1,7 @@
 /** The conformance tests for every RowStore. `open` returns an empty store and its clock. */
 import { expect, it } from 'vitest';
 import type { RowRange, RowStore, StoredRow } from '../../src/transfer/rows/row-store.js';
-import { utf8 } from '../utf8.js';
+import { utf8 } from '../support/utf8.js';
 
 interface OpenedStore {
   readonly store: RowStore;

@@ -9,10 +9,10 @@ import { SeedHooks } from '../../src/sim/hooks.js';
 import { ClusterRowSnapshot } from '../../src/transfer/cluster-snapshot.js';
 import { DbRows } from '../../src/transfer/rows/db-rows.js';
 import { StoreSnapshot } from '../../src/transfer/store-snapshot.js';
-import { halfCommitter } from '../client/half-committer.js';
-import { SimulatedCluster, startCluster, timesOf } from '../simulated-cluster.js';
-import { regionsCutAt } from '../simulated-world.js';
-import { text } from '../utf8.js';
+import { halfCommitter } from '../client/support/half-committer.js';
+import { SimulatedCluster, startCluster, timesOf } from '../support/simulated-cluster.js';
+import { regionsCutAt } from '../support/simulated-world.js';
+import { text } from '../support/utf8.js';
 
 const TIMES = timesOf(250);
 

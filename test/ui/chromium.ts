@@ -2,10 +2,10 @@
 import { join } from 'node:path';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, onTestFinished } from 'vitest';
-import { NokvProcess } from '../cli/nokv-process.js';
-import type { Variables } from '../cli/spawn.js';
+import { NokvProcess } from '../commands/support/nokv-process.js';
+import type { Variables } from '../commands/support/spawn.js';
 import { Project } from '../package/project.js';
-import { findProgram, has } from '../requires.js';
+import { findProgram, has } from '../support/requires.js';
 
 const executablePath = findProgram('chromium', 'chromium-browser', 'google-chrome', 'chrome');
 /** Test files share this module, but a project ends with its suite, so `useChromium` installs one for each. */

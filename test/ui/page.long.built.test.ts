@@ -6,11 +6,11 @@ import type { Page, Route } from 'playwright-core';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { connect } from '../../src/client/index.js';
 import { open } from '../../src/index.js';
-import { NokvProcess } from '../cli/nokv-process.js';
-import { nokv, outputOf } from '../cli/spawn.js';
+import { NokvProcess } from '../commands/support/nokv-process.js';
+import { nokv, outputOf } from '../commands/support/spawn.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { freePorts } from '../ports.js';
-import { hasLinux, hasProgram } from '../requires.js';
+import { freePorts } from '../support/ports.js';
+import { hasLinux, hasProgram } from '../support/requires.js';
 import { click, hasChromium, program, sees, startUi, useChromium, visit } from './chromium.js';
 
 type Database = Pick<Awaited<ReturnType<typeof connect>>, 'define'>;

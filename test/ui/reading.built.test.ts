@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { open, type OpenOptions } from '../../src/index.js';
 import type { Anchor, DownloadEvent, Query, RowsEvent } from '../../src/ui/shared/messages.js';
-import { nokv, outputOf } from '../cli/spawn.js';
+import { nokv, outputOf } from '../commands/support/spawn.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
 import { BrowserClient, FIRST, queryOf } from './browser-client.js';
 

@@ -3,9 +3,9 @@ import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { expect, it, onTestFinished } from 'vitest';
 import type { RowDetail } from '../../src/ui/shared/messages.js';
-import { NokvProcess } from '../cli/nokv-process.js';
+import { NokvProcess } from '../commands/support/nokv-process.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { freePorts } from '../ports.js';
+import { freePorts } from '../support/ports.js';
 import { BrowserClient, queryOf } from './browser-client.js';
 
 const place = { path: [], redis: 0 };

@@ -29,7 +29,7 @@ it('calls a table that a compaction has deleted since the last reading removed, 
 
 it('reports no fault beside a writer that rewrites the manifest and deletes tables', async () => {
   const workdir = join(temporaryDirectory(), 'data');
-  const program = join(import.meta.dirname, '../cli/fixtures/live-writer.mjs');
+  const program = join(import.meta.dirname, '../commands/support/live-writer.mjs');
   const writer = spawn(process.execPath, [program, workdir], {
     stdio: ['pipe', 'pipe', 'inherit'],
   });

@@ -5,10 +5,10 @@ import type { Locator, Page } from 'playwright-core';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { connect } from '../../src/client/index.js';
 import { open } from '../../src/index.js';
-import { NokvProcess } from '../cli/nokv-process.js';
-import { nokv, outputOf } from '../cli/spawn.js';
+import { NokvProcess } from '../commands/support/nokv-process.js';
+import { nokv, outputOf } from '../commands/support/spawn.js';
 import { temporaryDirectory } from '../env/temp-directory.js';
-import { freePorts } from '../ports.js';
+import { freePorts } from '../support/ports.js';
 import { click, hasChromium, sees, startUi, useChromium, visit } from './chromium.js';
 import { deletes, flipByte, noise, puts, tableFiles, writeHistory } from './tree-data.js';
 

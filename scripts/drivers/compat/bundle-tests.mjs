@@ -22,6 +22,9 @@ const openBytesOf = (entry) => `import { openWithEnv } from ${JSON.stringify(ent
     return opening;
   }`;
 
+const NO_CLUSTER =
+  'export const SimulatedCluster = undefined, startCluster = undefined, timesOf = undefined;';
+
 /** Returns functions that rewrite the released modules, by path. `client` holds those that the stores of a release can run with. */
 export async function replacementsOf(root, scratch) {
   const require = createRequire(import.meta.url);
@@ -59,8 +62,9 @@ export async function replacementsOf(root, scratch) {
     'src/engine/jobs.ts': () => exportsOf(threads),
     'src/members/owner/owner.ts': () => exportsOf(threads, ['runOwner']),
     // A released store needs the released engine, so only the client's tests can start one.
-    'test/simulated-cluster.ts': () =>
-      'export const SimulatedCluster = undefined, startCluster = undefined, timesOf = undefined;',
+    'test/support/simulated-cluster.ts': () => NO_CLUSTER,
+    // This is the path up to release 0.9.0.
+    'test/simulated-cluster.ts': () => NO_CLUSTER,
     // These private classes extend the released engine. Only an excused test imports them.
     'src/api/db.ts': () => 'export const Db = undefined;',
     'src/api/typed-db.ts': () => 'export const TypedDb = undefined;',

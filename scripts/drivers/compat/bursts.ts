@@ -4,7 +4,7 @@
  */
 import type { connectWithEnv } from '../../../src/client/index.js';
 import type { Link } from '../../../src/sim/net/link.js';
-import { type SimulatedCluster, startCluster } from '../../../test/simulated-cluster.js';
+import { type SimulatedCluster, startCluster } from '../../../test/support/simulated-cluster.js';
 import type { Db } from '../chaos/load.js';
 import { codeOf, range } from '../chaos/run.js';
 

@@ -5,7 +5,7 @@
 import type { connectWithEnv } from '../../../src/client/index.js';
 import type { startJob } from '../../../src/engine/jobs.js';
 import type { openWithEnv } from '../../../src/index.js';
-import { startCluster } from '../../../test/simulated-cluster.js';
+import { startCluster } from '../../../test/support/simulated-cluster.js';
 
 export interface Library {
   readonly openWithEnv: typeof openWithEnv;

@@ -88,11 +88,11 @@ export async function runReleasedTests(root, scratch, releases) {
     );
     installBuild(root, folder);
   }
-  const { V8_FLAGS } = await tsImport(join(root, 'test/v8-flags.ts'), import.meta.url);
+  const { V8_FLAGS } = await tsImport(join(root, 'test/support/v8-flags.ts'), import.meta.url);
   const config = {
     test: {
       include,
-      setupFiles: [join(root, 'test/equal-bytes.ts')],
+      setupFiles: [join(root, 'test/support/equal-bytes.ts')],
       execArgv: V8_FLAGS,
       ...VITEST_OPTIONS,
     },

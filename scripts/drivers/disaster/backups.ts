@@ -1,7 +1,7 @@
 /** Backs up and follows a cluster under splits and kills, loses all its disks, and restores each backup and random points in time. */
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { freePorts } from '../../../test/port-blocks.js';
+import { freePorts } from '../../../test/support/port-blocks.js';
 import { HOST } from '../../lib/proxy.js';
 import type { Period } from '../chaos/bank.js';
 import { dataOf, nokv, type Started, startNokv } from '../chaos/commands.js';

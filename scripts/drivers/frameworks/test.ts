@@ -1,5 +1,5 @@
 /** The test of frameworks.mjs. */
-import { freePort } from '../../../test/port-blocks.js';
+import { freePort } from '../../../test/support/port-blocks.js';
 import type { Run } from '../chaos/run.js';
 import { testNext } from './next.js';
 import { testNuxt, testSvelteKit } from './node-servers.js';

@@ -6,7 +6,7 @@ import { chainName } from '../../../src/backup/log/layout.js';
 import { openTarget } from '../../../src/backup/target/target.js';
 import { removeDirectorySteps } from '../../../src/backup/restore/restore-directory.js';
 import { runBlocking } from '../../../src/base/files/sync-steps.js';
-import { createFile } from '../../files.js';
+import { createFile } from '../../support/files.js';
 import { DAY_MS, LATEST, Site, TARGET } from './site-fixture.js';
 
 describe('a restore to a time', () => {

@@ -13,7 +13,7 @@ import { verifyWith } from '../../../src/backup/verify-backups.js';
 import { runBlocking } from '../../../src/base/files/sync-steps.js';
 import { SYSTEM_FAMILY } from '../../../src/requests/families.js';
 import { text, TINY } from '../../engine/db-fixture.js';
-import { createFile } from '../../files.js';
+import { createFile } from '../../support/files.js';
 import { drive } from '../log/log-fixture.js';
 import { DAY_MS, LATEST, Site, TARGET } from './site-fixture.js';
 

@@ -10,7 +10,7 @@ import { planRestoreAt } from '../../../src/backup/log/restore-plan.js';
 import { planIn } from '../../../src/backup/log/plan.js';
 import { openTarget } from '../../../src/backup/target/target.js';
 import { SYSTEM_FAMILY } from '../../../src/requests/families.js';
-import { createFile } from '../../files.js';
+import { createFile } from '../../support/files.js';
 import { DAY_MS, LATEST, Site, TARGET } from './site-fixture.js';
 
 const NOTE = '/db/changes/origin.json';

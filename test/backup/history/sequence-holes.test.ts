@@ -15,7 +15,7 @@ import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { restoreWith } from '../../../src/backup/restore/restore-workdir.js';
 import { verifyWith } from '../../../src/backup/verify-backups.js';
 import { createDbEnv, TINY } from '../../engine/db-fixture.js';
-import { createFile } from '../../files.js';
+import { createFile } from '../../support/files.js';
 
 interface Target {
   beforeMs: number;

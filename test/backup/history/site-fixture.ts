@@ -4,7 +4,7 @@ import { notedDatabase, OriginNote } from '../../../src/backup/history/origin.js
 import { pruneWith } from '../../../src/backup/prune-backups.js';
 import { type RestoreOptions, restoreWith } from '../../../src/backup/restore/restore-workdir.js';
 import { createDbEnv, text, TINY } from '../../engine/db-fixture.js';
-import { createFile } from '../../files.js';
+import { createFile } from '../../support/files.js';
 import { drive } from '../log/log-fixture.js';
 
 export const TARGET = '/backups';

@@ -19,7 +19,7 @@ import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { SimClock } from '../../../src/sim/env/sim-clock.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';
 import { createDbEnv, TINY } from '../../engine/db-fixture.js';
-import { createFile } from '../../files.js';
+import { createFile } from '../../support/files.js';
 import { drive } from './log-fixture.js';
 
 const TARGET = '/backups';

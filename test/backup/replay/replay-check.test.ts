@@ -20,7 +20,7 @@ import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { SimClock } from '../../../src/sim/env/sim-clock.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';
 import { createDbEnv, TINY } from '../../engine/db-fixture.js';
-import { createFile } from '../../files.js';
+import { createFile } from '../../support/files.js';
 import { drive, pass } from '../log/log-fixture.js';
 
 const TARGET = '/backups';

@@ -15,7 +15,7 @@ import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { SMALL } from '../../crash/simulation.js';
 import { filesBelow, flip } from '../../engine/db-fixture.js';
-import { createFile, replaceFile } from '../../files.js';
+import { createFile, replaceFile } from '../../support/files.js';
 import { BACKUPS, envOn, expectSealed, openOn, rowsOf } from '../backup-fixture.js';
 import { drive } from '../log/log-fixture.js';
 

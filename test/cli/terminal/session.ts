@@ -5,7 +5,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import { vi } from 'vitest';
-import { cleanEnv, ROOT, RUN_JS, type Variables } from '../spawn.js';
+import { cleanEnv, ROOT, RUN_JS, type Variables } from '../../commands/support/spawn.js';
 
 const COLUMNS = 80;
 
@@ -39,7 +39,7 @@ export class Session {
     const env = cleanEnv({
       ...{ NODE: process.execPath, RUN_JS, SHELL: '/bin/sh', TERM: 'xterm', HOME: cwd },
       ...{ CI: undefined, COLUMNS: undefined, TMPDIR: join(cwd, 'tmp') },
-      NODE_OPTIONS: `${process.env['NODE_OPTIONS'] ?? ''} --require "${join(ROOT, 'test/cli/fixtures/slow-world.cjs')}"`,
+      NODE_OPTIONS: `${process.env['NODE_OPTIONS'] ?? ''} --require "${join(ROOT, 'test/cli/terminal/slow-world.cjs')}"`,
       SLOW_WORLD_PROBE: this.#probe,
       ...variables,
     });

@@ -6,10 +6,10 @@ import { EMPTY_CATALOG } from '../../../src/auth/catalog.js';
 import { encodePlan } from '../../../src/client/admin/recover/plan-file.js';
 import { writeUsersFile } from '../../../src/config/users-file.js';
 import { open } from '../../../src/index.js';
-import { freePort } from '../../ports.js';
-import { nokv } from '../in-thread.js';
-import { NokvProcess } from '../nokv-process.js';
-import { outputOf } from '../spawn.js';
+import { freePort } from '../../support/ports.js';
+import { nokv } from '../../commands/support/in-thread.js';
+import { NokvProcess } from '../../commands/support/nokv-process.js';
+import { outputOf } from '../../commands/support/spawn.js';
 
 const ROWS = 48_000;
 const BATCH_ROWS = 1000;

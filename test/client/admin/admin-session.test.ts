@@ -1,6 +1,6 @@
 import { describe, expect, it, vi } from 'vitest';
 import { AdminSession } from '../../../src/client/admin/admin-session.js';
-import { startCluster } from '../../simulated-cluster.js';
+import { startCluster } from '../../support/simulated-cluster.js';
 
 const TRANSFER = { kind: 'lead', storeId: 2 } as const;
 

@@ -4,8 +4,8 @@ import type { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import { NodeService } from '../../../src/node/store/node-service.js';
 import { NOT_LEADER, OVERLOADED, type Reply } from '../../../src/raftstore/responses.js';
 import type { Call } from '../../../src/rpc/messages/calls.js';
-import { wrapMethod } from '../../patch.js';
-import { startCluster, timesOf } from '../../simulated-cluster.js';
+import { wrapMethod } from '../../support/patch.js';
+import { startCluster, timesOf } from '../../support/simulated-cluster.js';
 
 type Operation = (admin: ClusterAdmin, follower: number) => Promise<unknown>;
 

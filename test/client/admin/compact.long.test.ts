@@ -12,9 +12,9 @@ import { ClientConnection } from '../../../src/rpc/net/client-connection.js';
 import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import { SeedHooks } from '../../../src/sim/hooks.js';
 import { credentialsOf, SecuredWorld } from '../../node/access/secured-world.js';
-import { wrapMethod } from '../../patch.js';
-import { type ClusterOptions, SimulatedCluster, timesOf } from '../../simulated-cluster.js';
-import { ENGINE } from '../../simulated-world.js';
+import { wrapMethod } from '../../support/patch.js';
+import { type ClusterOptions, SimulatedCluster, timesOf } from '../../support/simulated-cluster.js';
+import { ENGINE } from '../../support/simulated-world.js';
 
 const HISTORY_MS = 20_000;
 const DATA_BYTES = 2 * MIB;

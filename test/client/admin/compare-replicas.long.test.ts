@@ -12,7 +12,7 @@ import { digestText } from '../../../src/engine/digest/row-digest.js';
 import { sumOfFamilies } from '../../../src/engine/digest/family-totals.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import { IDS, startGroup, type StoreGroup } from '../../raftstore/store-group.js';
-import { utf8 } from '../../utf8.js';
+import { utf8 } from '../../support/utf8.js';
 
 const KEYS = Array.from({ length: 300 }, (_, i) => `k${1000 + i}`);
 

@@ -2,9 +2,9 @@
 import { expect, it, onTestFinished } from 'vitest';
 import { AdminSession } from '../../../src/client/admin/admin-session.js';
 import type { ClusterDigest } from '../../../src/client/admin/digest-regions.js';
-import { wrapMethod } from '../../patch.js';
-import { type SimulatedCluster, startCluster } from '../../simulated-cluster.js';
-import { utf8 } from '../../utf8.js';
+import { wrapMethod } from '../../support/patch.js';
+import { type SimulatedCluster, startCluster } from '../../support/simulated-cluster.js';
+import { utf8 } from '../../support/utf8.js';
 
 async function started() {
   const world = await startCluster({ cuts: ['g', 'n'], pd: { schedule: { isBalancing: false } } });

@@ -1,6 +1,6 @@
 /** The refusals of a merge, and their hints. */
 import { expect, it } from 'vitest';
-import { startCluster } from '../../simulated-cluster.js';
+import { startCluster } from '../../support/simulated-cluster.js';
 
 it('refuses to merge region 1 away with a hint about regions, not about connections', async () => {
   const world = await startCluster({ cuts: ['m'] });

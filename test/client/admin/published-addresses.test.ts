@@ -8,7 +8,7 @@ import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
 import { startNode } from '../../../src/node/store/node.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
-import { freePorts } from '../../ports.js';
+import { freePorts } from '../../support/ports.js';
 
 const envOf = (): Env => createNodeEnv({ log: SILENT_LOG });
 const at = (port: number): string => `127.0.0.1:${port}`;

@@ -4,7 +4,7 @@ import type { RegionStatus } from '../../../src/rpc/messages/status.js';
 import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import { suiteDirectory } from '../../env/temp-directory.js';
 import { LoopbackStores } from '../../node/loopback-stores.js';
-import { freePort } from '../../ports.js';
+import { freePort } from '../../support/ports.js';
 
 const middle = new TextEncoder().encode('m');
 const regions = [

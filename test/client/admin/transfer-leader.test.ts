@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { startCluster } from '../../simulated-cluster.js';
+import { startCluster } from '../../support/simulated-cluster.js';
 
 it('transfers the leadership while another store hangs', async () => {
   const world = await startCluster();

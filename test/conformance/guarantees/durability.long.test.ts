@@ -1,6 +1,6 @@
 /** The section "Durability" of docs/reference/guarantees.md. */
 import { describe, expect } from 'vitest';
-import { IS_FULL, repetitions } from '../../depth.js';
+import { IS_FULL, repetitions } from '../../support/depth.js';
 import {
   asCluster,
   asDb,

@@ -11,9 +11,9 @@ import type { Db } from '../../../src/api/open.js';
 import type { NokvError } from '../../../src/base/errors.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { PD_REGION } from '../../../src/rpc/pd-region.js';
-import { intercept } from '../../client/intercept.js';
-import { IS_FULL } from '../../depth.js';
-import { wrapMethod } from '../../patch.js';
+import { intercept } from '../../client/support/intercept.js';
+import { IS_FULL } from '../../support/depth.js';
+import { wrapMethod } from '../../support/patch.js';
 import {
   ClusterForm,
   ENCODINGS,
@@ -24,8 +24,8 @@ import {
   storedKey,
 } from '../forms.js';
 import { type Difference, DIFFERENCES, type Kind } from './differences.js';
-import { type PlatformName, PLATFORMS, platformsAt } from '../../platforms.js';
-import { expectNothingPlain } from '../../encryption.js';
+import { type PlatformName, PLATFORMS, platformsAt } from '../../support/platforms.js';
+import { expectNothingPlain } from '../../support/encryption.js';
 
 /** A defined collection has an index on `n`. */
 export interface Row {

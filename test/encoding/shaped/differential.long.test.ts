@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 import { compareDecoders } from './differential.js';
 
 const ROWS = repetitions(5000, 20_000);

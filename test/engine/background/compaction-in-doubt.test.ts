@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { openOn, SMALL } from '../../crash/simulation.js';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 
 // The seed decides how much of the edit reaches the disk.
 it.each(Array.from({ length: repetitions(4, 4) }, (_, i) => i + 1))(

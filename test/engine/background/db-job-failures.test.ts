@@ -6,7 +6,7 @@ import type { CompactionJob, FlushJob } from '../../../src/engine/compaction/job
 import { openDb } from '../../../src/engine/db.js';
 import { tableName } from '../../../src/engine/files/file-names.js';
 import type { FaultRule } from '../../../src/sim/env/mem-faults.js';
-import { overwrite } from '../../files.js';
+import { overwrite } from '../../support/files.js';
 import { filesOf, type OpenedDb, openSim, reopen, rowsOf, TINY } from '../db-fixture.js';
 
 const ROW = Buffer.alloc(1000);

@@ -6,7 +6,7 @@ import { type Db, openDb } from '../../../src/engine/db.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import { randomSteps } from '../../../src/sim/env/sim-executor.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
-import { KEY } from '../../encryption.js';
+import { KEY } from '../../support/encryption.js';
 import { LocalMachine } from '../../members/local-machine.js';
 import {
   createDbEnv,

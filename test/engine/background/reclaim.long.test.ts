@@ -5,7 +5,7 @@ import { KIB, MIB } from '../../../src/base/limits.js';
 import { Prng } from '../../../src/base/prng.js';
 import { ForecastBuilder } from '../../../src/engine/background/garbage-forecast.js';
 import type { Db } from '../../../src/engine/db.js';
-import { seeds } from '../../depth.js';
+import { seeds } from '../../support/depth.js';
 import {
   killAndReopen,
   type OpenedDb,

@@ -5,7 +5,7 @@ import { BlockCache } from '../../../src/engine/cache/block-cache.js';
 import { BlockOwner } from '../../../src/engine/cache/block-owner.js';
 import { FAMILY_DEFAULT, KeyBuffer } from '../../../src/engine/key.js';
 import { LookupResult } from '../../../src/engine/sst/lookup-result.js';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 
 function owner(cache: BlockCache, blocks: number, levelClass = 1, isDense = false): BlockOwner {
   const result = new BlockOwner(levelClass, isDense);

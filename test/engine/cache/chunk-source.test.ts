@@ -2,7 +2,7 @@ import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { Memory } from '../../../src/base/env.js';
 import { Prng } from '../../../src/base/prng.js';
 import { ChunkSource, FIRST_CHUNKS } from '../../../src/engine/cache/chunk-source.js';
-import { seeds } from '../../depth.js';
+import { seeds } from '../../support/depth.js';
 
 const CHUNK = 64;
 

@@ -4,7 +4,7 @@ import { type ChunkLender, RowCache, rowIndexBytes } from '../../../src/engine/c
 import { WAYS } from '../../../src/engine/cache/row-index.js';
 import { FAMILY_DEFAULT, KeyBuffer } from '../../../src/engine/key.js';
 import { LookupResult } from '../../../src/engine/sst/lookup-result.js';
-import { seeds } from '../../depth.js';
+import { seeds } from '../../support/depth.js';
 
 const CHUNK_BYTES = 64 * 1024;
 

@@ -14,7 +14,7 @@ import { joinRanges } from '../../../src/engine/encoded-ranges.js';
 import { KIND_DELETE } from '../../../src/engine/entry.js';
 import { dueOf, HALF, QUARTER } from '../../../src/engine/background/garbage-forecast.js';
 import { type RangeTombstone, RangeTombstones } from '../../../src/engine/range-tombstones.js';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 import {
   compareEntries,
   forSeeds,

@@ -34,8 +34,8 @@ import {
   VALUE_POINTER_SIZE,
 } from '../../../src/engine/vlog/value-pointer.js';
 import { ValueLogWriter } from '../../../src/engine/vlog/writer.js';
-import { repetitions } from '../../depth.js';
-import { thrownBy } from '../../outcomes.js';
+import { repetitions } from '../../support/depth.js';
+import { thrownBy } from '../../support/outcomes.js';
 import {
   entryAt,
   forSeeds,

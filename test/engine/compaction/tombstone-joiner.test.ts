@@ -4,7 +4,7 @@ import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import type { TableSink } from '../../../src/engine/compaction/table-access.js';
 import { TombstoneJoiner } from '../../../src/engine/compaction/table-outputs.js';
 import type { RangeTombstone } from '../../../src/engine/range-tombstones.js';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 import { forSeeds, keyName, keyOf } from '../model-entry.js';
 
 const KEYS = 12;

@@ -18,7 +18,7 @@ import {
 } from '../../../src/engine/compaction/picker.js';
 import type { RangeTombstone } from '../../../src/engine/range-tombstones.js';
 import type { TableMeta } from '../../../src/engine/table-meta.js';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 import {
   compareEntries,
   forSeeds,

@@ -5,10 +5,10 @@ import { Redis } from 'ioredis';
 import { expect, it, onTestFinished } from 'vitest';
 import { Cluster, type Node } from '../../../scripts/lib/cluster.js';
 import { connect } from '../../../src/client/index.js';
-import { nokvAsync, outputOf, type Run } from '../../cli/spawn.js';
-import { IS_FULL } from '../../depth.js';
+import { nokvAsync, outputOf, type Run } from '../../commands/support/spawn.js';
+import { IS_FULL } from '../../support/depth.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
-import { freePorts } from '../../port-blocks.js';
+import { freePorts } from '../../support/port-blocks.js';
 
 const [OLD, NEW, BACKUP] = ['a1', 'b2', 'c3'].map((byte) => byte.repeat(32));
 /** Logs may quote the keys of rows, so keys and values have different markers. */

@@ -15,7 +15,7 @@ import { sumOfBytes } from '../../../src/engine/table-meta.js';
 import { open } from '../../../src/index.js';
 import { KeyvNokv } from '../../../src/keyv/index.js';
 import { Level } from '../../../src/level/index.js';
-import { nokv } from '../../cli/spawn.js';
+import { nokv } from '../../commands/support/spawn.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 
 const encryptionKey = 'a1'.repeat(32);

@@ -3,9 +3,9 @@ import { describe, expect, it } from 'vitest';
 import type { FsFile } from '../../../src/base/env.js';
 import { Prng } from '../../../src/base/prng.js';
 import { encodeSyncTrailer } from '../../../src/log/sync-trailer.js';
-import { repetitions, SEED } from '../../depth.js';
-import { encrypting, KEY } from '../../encryption.js';
-import { overwrite } from '../../files.js';
+import { repetitions, SEED } from '../../support/depth.js';
+import { encrypting, KEY } from '../../support/encryption.js';
+import { overwrite } from '../../support/files.js';
 import { createDbEnv, flip, text } from '../db-fixture.js';
 
 const TWICE = 'no offset is written twice';

@@ -1,9 +1,9 @@
 /** An encrypted database needs new files after an open and after a failed write. A real file system without a free block refuses those. */
 import { spawnSync } from 'node:child_process';
 import { expect, it } from 'vitest';
-import { outputOf, ROOT, runAsync } from '../../cli/spawn.js';
+import { outputOf, ROOT, runAsync } from '../../commands/support/spawn.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
-import { hasOptional } from '../../requires.js';
+import { hasOptional } from '../../support/requires.js';
 
 /** The arguments of `unshare` that mount a small tmpfs on a directory, where only the command sees it. */
 const onTmpfs = (directory: string, ...command: string[]): string[] => [

@@ -12,7 +12,7 @@ import { open } from '../../../src/index.js';
 import { KeptLog } from '../../auth/catalogs.js';
 import { drive, pass } from '../../backup/log/log-fixture.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
-import { replaceFile } from '../../files.js';
+import { replaceFile } from '../../support/files.js';
 import { createDbEnv, filesBelow } from '../db-fixture.js';
 
 const [A, B] = ['a1'.repeat(32), 'b2'.repeat(32)];

@@ -13,8 +13,8 @@ import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js'
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { findPlainFile } from '../../../src/sim/world/encryption.js';
 import { fingerprint, openOn, WORKDIR } from '../../crash/simulation.js';
-import { expectNothingPlain } from '../../encryption.js';
-import { overwrite } from '../../files.js';
+import { expectNothingPlain } from '../../support/encryption.js';
+import { overwrite } from '../../support/files.js';
 import { createDbEnv, filesBelow, flip, text } from '../db-fixture.js';
 import { LocalMachine } from '../../members/local-machine.js';
 

@@ -1,8 +1,8 @@
 /** A table that has lost both its headers is still decrypted, by the copy of the salt near its end. */
 import { expect, it } from 'vitest';
 import { openDb } from '../../../src/engine/db.js';
-import { KEY } from '../../encryption.js';
-import { overwrite } from '../../files.js';
+import { KEY } from '../../support/encryption.js';
+import { overwrite } from '../../support/files.js';
 import { createDbEnv, filesBelow, text } from '../db-fixture.js';
 
 const ROWS = 2000;

@@ -4,8 +4,8 @@ import { Prng } from '../../../src/base/prng.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { patiently } from '../../crash/patience.js';
 import { abandon, openOn, SMALL, WORKDIR } from '../../crash/simulation.js';
-import { seeds } from '../../depth.js';
-import { expectNothingPlain, KEY } from '../../encryption.js';
+import { seeds } from '../../support/depth.js';
+import { expectNothingPlain, KEY } from '../../support/encryption.js';
 import { filesBelow, text } from '../db-fixture.js';
 
 const OPTIONS = { ...SMALL, valueLogFileBytes: 1 << 20, ...KEY };

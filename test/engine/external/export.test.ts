@@ -4,8 +4,8 @@ import { Prng } from '../../../src/base/prng.js';
 import type { Db } from '../../../src/engine/db.js';
 import { COLLECTION_FAMILIES, FAMILY_ELEMENTS } from '../../../src/engine/key.js';
 import { nameOfFamily } from '../../../src/requests/families.js';
-import { repetitions } from '../../depth.js';
-import { createFile } from '../../files.js';
+import { repetitions } from '../../support/depth.js';
+import { createFile } from '../../support/files.js';
 import { openSim, rowsOf, text, TINY } from '../db-fixture.js';
 
 /** Lists all stored entries in order. It omits the sequence numbers of ordinary writes, because an ingest reassigns them. */

@@ -7,7 +7,7 @@ import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import { realDisk } from '../../env/real-disk.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 import { rowsOf } from '../db-fixture.js';
-import { hasPosix } from '../../requires.js';
+import { hasPosix } from '../../support/requires.js';
 
 describe.runIf(hasPosix('symbolic links'))('an ingest of a symlink', () => {
   it.each([true, false])('ingests the file that it points to, with move %s', async (move) => {

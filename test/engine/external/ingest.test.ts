@@ -9,7 +9,7 @@ import type { Env } from '../../../src/base/env.js';
 import { openDb } from '../../../src/engine/db.js';
 import { SYSTEM_FAMILY } from '../../../src/requests/families.js';
 import { RUN_MANUALLY } from '../../../src/sim/env/sim-executor.js';
-import { createFile } from '../../files.js';
+import { createFile } from '../../support/files.js';
 import { openSim, reopen, rowsOf, text, TINY, WORKDIR, killAndReopen } from '../db-fixture.js';
 import { openForTest } from '../open-for-test.js';
 

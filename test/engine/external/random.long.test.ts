@@ -12,7 +12,7 @@ import type { Snapshot } from '../../../src/engine/read/snapshot.js';
 import { randomSteps } from '../../../src/sim/env/sim-executor.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { createSimEnv, type SimEnv } from '../../../src/sim/env/sim-env.js';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 import { rowsOf, text, TINY, WORKDIR } from '../db-fixture.js';
 
 const SEEDS = repetitions(3, 12);

@@ -10,7 +10,7 @@ import { checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';
 import { listWorkdir } from '../../../src/engine/inspect/workdir-files.js';
 import { NodeFs } from '../../../src/env/node-fs.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
-import { hasPosix } from '../../requires.js';
+import { hasPosix } from '../../support/requires.js';
 import { createDbEnv, openSim, reopen, text, WORKDIR } from '../db-fixture.js';
 
 /** Returns an environment whose disk supports links and pipes. No job runs in it. */

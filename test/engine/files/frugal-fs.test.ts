@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
 import { FrugalFs } from '../../../src/engine/files/frugal-fs.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
-import { createFile } from '../../files.js';
+import { createFile } from '../../support/files.js';
 import {
   killAndReopen,
   openSim,

@@ -19,7 +19,7 @@ import { NodeNet } from '../../../src/env/net/node-net.js';
 import { loadOptions } from '../../../src/api/open-workdir.js';
 import { realDisk } from '../../env/real-disk.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
-import { hasPosix } from '../../requires.js';
+import { hasPosix } from '../../support/requires.js';
 import { rowsOf } from '../db-fixture.js';
 
 /** Creates a directory with the subdirectories `one` and `two`. The working directory is restored after the test. */

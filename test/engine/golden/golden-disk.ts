@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';
-import { createFile } from '../../files.js';
+import { createFile } from '../../support/files.js';
 import { createDbEnv } from '../db-fixture.js';
 
 /** Creates and syncs the files, which are pairs of a path and its content. */

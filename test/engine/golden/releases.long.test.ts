@@ -23,9 +23,9 @@ import type { Machine } from '../../../src/sim/world/machine.js';
 import { WORLD_START_MS } from '../../../src/sim/world/world.js';
 import { RedisError } from '../../../src/redis/protocol/reply.js';
 import type { RespReply } from '../../../src/transfer/redis-import/redis-connection.js';
-import { IS_FULL } from '../../depth.js';
-import { SimulatedCluster, timesOf } from '../../simulated-cluster.js';
-import { SimulatedWorld } from '../../simulated-world.js';
+import { IS_FULL } from '../../support/depth.js';
+import { SimulatedCluster, timesOf } from '../../support/simulated-cluster.js';
+import { SimulatedWorld } from '../../support/simulated-world.js';
 import { loadFiles } from './golden-disk.js';
 import { type Golden, readGolden } from './released-files.js';
 

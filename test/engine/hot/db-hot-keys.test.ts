@@ -5,7 +5,7 @@ import type { Db } from '../../../src/engine/db.js';
 import { SYSTEM_FAMILY } from '../../../src/requests/families.js';
 import { statsLines } from '../../../src/cli/reports/stats-text.js';
 import { prometheusText } from '../../../src/metrics/prometheus.js';
-import { expectError, rejectionOf } from '../../outcomes.js';
+import { expectError, rejectionOf } from '../../support/outcomes.js';
 import { openSim, reopen, text, TINY } from '../db-fixture.js';
 import { openForTest } from '../open-for-test.js';
 

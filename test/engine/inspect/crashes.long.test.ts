@@ -6,7 +6,7 @@ import { checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';
 import { startJob } from '../../../src/engine/jobs.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
-import { seeds } from '../../depth.js';
+import { seeds } from '../../support/depth.js';
 import { openSim, rowsOf, TINY, WORKDIR } from '../db-fixture.js';
 import { diskOf } from './disk-state.js';
 

@@ -16,7 +16,7 @@ import { workdirStats } from '../../../src/engine/inspect/workdir-stats.js';
 import { encodeKey, FAMILY_DEFAULT, FAMILY_SYSTEM, keySuccessor } from '../../../src/engine/key.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
-import { createFile } from '../../files.js';
+import { createFile } from '../../support/files.js';
 import {
   createDbEnv,
   filesBelow,

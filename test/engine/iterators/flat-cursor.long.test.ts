@@ -1,5 +1,5 @@
 import { describe, it } from 'vitest';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 import { checkCorruptDatabase, checkSoundDatabase } from './random-database.js';
 
 const SEEDS = Array.from({ length: repetitions(15, 60) }, (_, i) => 100 + i);

@@ -4,7 +4,7 @@ import { Prng } from '../../../src/base/prng.js';
 import type { Db } from '../../../src/engine/db.js';
 import type { OpenOptions } from '../../../src/engine/options.js';
 import { PAYLOAD_SLOTS, READ_SLOTS } from '../../../src/engine/sst/scan-window.js';
-import { truncate } from '../../files.js';
+import { truncate } from '../../support/files.js';
 import { type OpenedDb, rowsOf, text } from '../db-fixture.js';
 import { openForTest } from '../open-for-test.js';
 import {

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import type { Prng } from '../../../src/base/prng.js';
 import { MergingCursor } from '../../../src/engine/iterators/merging.js';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 import {
   compareEntries,
   entryAt,

@@ -6,7 +6,7 @@ import { KIND_PUT, NO_EXPIRY } from '../../../src/engine/entry.js';
 import { RunCursor } from '../../../src/engine/iterators/run-cursor.js';
 import { keySuccessor } from '../../../src/engine/key.js';
 import type { TableMeta } from '../../../src/engine/table-meta.js';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 import {
   compareEntries,
   entryAt,

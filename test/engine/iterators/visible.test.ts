@@ -11,7 +11,7 @@ import {
   RangeTombstones,
   type TombstoneSet,
 } from '../../../src/engine/range-tombstones.js';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 import {
   compareEntries,
   entryAt,

@@ -5,7 +5,7 @@ import { IoError, ReadOnlyError } from '../../../src/base/errors.js';
 import { runBlocking } from '../../../src/base/files/sync-steps.js';
 import { ManifestLog } from '../../../src/engine/manifest/manifest-log.js';
 import { loadManifest, readManifest } from '../../../src/engine/manifest/manifest-reader.js';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 import { edit, INIT, WORKDIR } from './edits.js';
 
 /** The progress of a run, in which every edit sets lastSeq to the next number. */

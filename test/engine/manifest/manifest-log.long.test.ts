@@ -17,9 +17,9 @@ import {
 import { ImpossibleEditError, type Version } from '../../../src/engine/manifest/version.js';
 import type { LogHeader, LogPosition } from '../../../src/log/record-log.js';
 import { sampler } from '../../crash/sampler.js';
-import { stride } from '../../depth.js';
+import { stride } from '../../support/depth.js';
 import { FakeFs } from '../../log/fake-fs.js';
-import { rejectionOf } from '../../outcomes.js';
+import { rejectionOf } from '../../support/outcomes.js';
 import { edit, INIT, plain, PROGRAM, table, WORKDIR } from './edits.js';
 
 const MANIFEST = 'w/MANIFEST-000001';

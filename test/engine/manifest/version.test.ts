@@ -13,7 +13,7 @@ import {
   encodeEdit,
   type VersionEdit,
 } from '../../../src/engine/manifest/version-edit.js';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 import { edit, plain, PROGRAM, table } from './edits.js';
 
 function run(...edits: VersionEdit[]): Version {

@@ -6,7 +6,7 @@ import { KIND_DELETE, KIND_PUT, KIND_RANGE_DELETE, NO_EXPIRY } from '../../../sr
 import { encodeKey, FAMILY_DEFAULT, hashEncodedKey, KeyBuffer } from '../../../src/engine/key.js';
 import { indexBytesFor, Memtable } from '../../../src/engine/memtable/memtable.js';
 import type { MemtableCursor } from '../../../src/engine/memtable/memtable-cursor.js';
-import { seeds } from '../../depth.js';
+import { seeds } from '../../support/depth.js';
 import {
   compareEntries,
   dirtyArena,

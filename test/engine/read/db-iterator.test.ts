@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { hasCode } from '../../../src/base/errors.js';
-import { thrownBy } from '../../outcomes.js';
+import { thrownBy } from '../../support/outcomes.js';
 import { rowsOf, text, TINY } from '../db-fixture.js';
 import { openForTest } from '../open-for-test.js';
 

@@ -6,7 +6,7 @@ import type { DbIterator } from '../../../src/engine/read/db-iterator.js';
 import type { Row } from '../../../src/engine/read/row.js';
 import type { Scan } from '../../../src/engine/read/scan.js';
 import { TableReader } from '../../../src/engine/sst/table-reader.js';
-import { thrownBy } from '../../outcomes.js';
+import { thrownBy } from '../../support/outcomes.js';
 import { type OpenedDb, openSim, text, TINY, WORKDIR } from '../db-fixture.js';
 
 const ROWS = 600;

@@ -10,7 +10,7 @@ import type { BatchInput } from '../../../src/requests/types.js';
 import { attachWith, type Reader } from '../../../src/engine/shared/reader.js';
 import { randomSteps } from '../../../src/sim/env/sim-executor.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';
-import { seeds } from '../../depth.js';
+import { seeds } from '../../support/depth.js';
 import { createDbEnv, text, TINY, WORKDIR } from '../db-fixture.js';
 import { ThreadHub, WRITER } from '../shared/thread-hub.js';
 import { SkipHooks } from './skip-hooks.js';

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import type { Db } from '../../../src/engine/db.js';
 import { AT_END, AT_GONE, AT_KEY } from '../../../src/engine/read/key-walk.js';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 import { openSim } from '../db-fixture.js';
 
 /** Returns the keys of a walk. A deleted key at which the walk stopped is prefixed with `-`. */

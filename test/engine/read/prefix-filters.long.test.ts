@@ -13,7 +13,7 @@ import { prefixRulesFor } from '../../../src/engine/read/prefix-filters.js';
 import { rangeOf } from '../../../src/engine/requests.js';
 import type { ScanOptions } from '../../../src/engine/requests.js';
 import { NO_HASH, ScanSpan } from '../../../src/engine/read/scan-span.js';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 import { openSim, reopen, rowsOf, TINY } from '../db-fixture.js';
 import { openForTest } from '../open-for-test.js';
 

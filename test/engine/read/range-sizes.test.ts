@@ -7,7 +7,7 @@ import { SAMPLE_ENTRIES } from '../../../src/engine/memtable/memtable.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { writeMode } from '../../../src/engine/files/mode-file.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
-import { utf8 } from '../../utf8.js';
+import { utf8 } from '../../support/utf8.js';
 import { createDbEnv, WORKDIR } from '../db-fixture.js';
 
 it.each(['art', 'skiplist'] as const)(

@@ -5,8 +5,8 @@ import { Prng } from '../../../src/base/prng.js';
 import { FAMILY_DEFAULT, encodeKey } from '../../../src/engine/key.js';
 import { estimateRange } from '../../../src/engine/read/range-estimate.js';
 import { RangeSizes } from '../../../src/engine/read/range-sizes.js';
-import { seeds } from '../../depth.js';
-import { utf8 } from '../../utf8.js';
+import { seeds } from '../../support/depth.js';
+import { utf8 } from '../../support/utf8.js';
 import { openSim } from '../db-fixture.js';
 
 /** Each round writes to all ranges, so that their rows alternate in the memtable. */

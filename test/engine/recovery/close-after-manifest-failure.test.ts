@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { openOn, SMALL } from '../../crash/simulation.js';
-import { succeeds } from '../../outcomes.js';
+import { succeeds } from '../../support/outcomes.js';
 
 it('a close after a failed sync of the manifest makes everything durable, or is refused', async () => {
   const fs = new MemFs();

@@ -6,7 +6,7 @@ import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { readContent } from '../../crash/history.js';
 import { openOn, SMALL, WORKDIR } from '../../crash/simulation.js';
 import { createDbEnv } from '../db-fixture.js';
-import { encrypting, keyIf } from '../../encryption.js';
+import { encrypting, keyIf } from '../../support/encryption.js';
 import type { Env } from '../../../src/base/env.js';
 
 const WRITTEN_AND_FAILED = { op: 'write', errno: 'ENOSPC', applied: true } as const;

@@ -11,7 +11,7 @@ import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { readContent } from '../../crash/history.js';
 import { fingerprint, openOn, SMALL, WORKDIR } from '../../crash/simulation.js';
-import { overwrite, truncate } from '../../files.js';
+import { overwrite, truncate } from '../../support/files.js';
 import { createDbEnv, filesBelow, flip } from '../db-fixture.js';
 
 const OLD_BYTES = Buffer.from('old bytes');

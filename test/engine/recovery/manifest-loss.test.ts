@@ -11,8 +11,8 @@ import { checkLeftOverLogs } from '../../../src/engine/recovery/left-over-logs.j
 import { type LoadedManifest, loadManifest } from '../../../src/engine/manifest/manifest-reader.js';
 import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
-import { truncate } from '../../files.js';
-import { rejectionOf } from '../../outcomes.js';
+import { truncate } from '../../support/files.js';
+import { rejectionOf } from '../../support/outcomes.js';
 import { createDbEnv, openSim, rowsOf, TINY, WORKDIR } from '../db-fixture.js';
 import { diskOf } from '../inspect/disk-state.js';
 import { openForTest } from '../open-for-test.js';

@@ -10,7 +10,7 @@ import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js'
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { readContent } from '../../crash/history.js';
 import { type Opened, openOn, SMALL, WORKDIR } from '../../crash/simulation.js';
-import { overwrite } from '../../files.js';
+import { overwrite } from '../../support/files.js';
 import { createDbEnv, filesBelow, flip } from '../db-fixture.js';
 
 const CORRUPT = { code: 'NOKV_CORRUPTION' };

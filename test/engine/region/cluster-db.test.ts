@@ -17,8 +17,8 @@ import {
 import { writeMode } from '../../../src/engine/files/mode-file.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';
 import { tableOf } from '../../cluster-backup/plain-tables.js';
-import { repetitions } from '../../depth.js';
-import { utf8 } from '../../utf8.js';
+import { repetitions } from '../../support/depth.js';
+import { utf8 } from '../../support/utf8.js';
 import { createDbEnv, text, TINY, WORKDIR } from '../db-fixture.js';
 import { carry } from './exported-tables.js';
 

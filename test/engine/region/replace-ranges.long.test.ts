@@ -10,7 +10,7 @@ import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js'
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';
 import { namedFiles } from '../../crash/simulation.js';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 import { createDbEnv, filesBelow, rowsOf, text, TINY, WORKDIR } from '../db-fixture.js';
 
 const OPTIONS: OpenOptions = { ...TINY, valueThreshold: 200, l0CompactionTrigger: 3 };

@@ -14,7 +14,7 @@ import { createLogFile, RecordLogWriter } from '../../../src/log/record-log-writ
 import { MAGIC_RAFT, RECORD_HEADER_BYTES } from '../../../src/log/record-log.js';
 import { MemFile } from '../../../src/sim/env/mem-file.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
-import { wrapMethod } from '../../patch.js';
+import { wrapMethod } from '../../support/patch.js';
 
 const PLACE = { path: '/file', fileNumber: 1, identity: '0123456789abcdef' };
 const WINDOW_BYTES = 256 * KIB;

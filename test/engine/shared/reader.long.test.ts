@@ -8,7 +8,7 @@ import type { OpenOptions } from '../../../src/engine/options.js';
 import { attachWith, type Reader } from '../../../src/engine/shared/reader.js';
 import { CLOSED, READERS_MAX, SNAPSHOTS_MAX, VERSION } from '../../../src/engine/shared/words.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';
-import { IS_FULL, repetitions } from '../../depth.js';
+import { IS_FULL, repetitions } from '../../support/depth.js';
 import { createDbEnv, rowsOf, text, TINY, WORKDIR } from '../db-fixture.js';
 import { ThreadHub, WRITER } from './thread-hub.js';
 

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { pathToFileURL } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { expect, it } from 'vitest';
-import { ROOT, runNode } from '../../cli/spawn.js';
+import { ROOT, runNode } from '../../commands/support/spawn.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
 
 const LIBRARY = pathToFileURL(`${ROOT}/dist/index.js`).href;

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { compareArrays } from '../../../src/base/bytes/bytes.js';
 import { Prng } from '../../../src/base/prng.js';
 import { BlockIndex, IndexBuilder } from '../../../src/engine/sst/block-index.js';
-import { seeds } from '../../depth.js';
+import { seeds } from '../../support/depth.js';
 
 function randomBytes(random: Prng, prefix: Uint8Array, lengthMax: number): Uint8Array {
   const bytes = new Uint8Array(prefix.length + random.below(lengthMax + 1));

@@ -14,8 +14,8 @@ import { TableBuilder, type TableBuilderOptions } from '../../../src/engine/sst/
 import { TableReader } from '../../../src/engine/sst/table-reader.js';
 import { decodeRangeTombstones } from '../../../src/engine/sst/tombstone-block.js';
 import { sampler } from '../../crash/sampler.js';
-import { repetitions, stride } from '../../depth.js';
-import { thrownBy } from '../../outcomes.js';
+import { repetitions, stride } from '../../support/depth.js';
+import { thrownBy } from '../../support/outcomes.js';
 import { entryAt, type ModelEntry } from '../model-entry.js';
 import {
   addAll,

@@ -3,7 +3,7 @@ import { Prng } from '../../../src/base/prng.js';
 import { WASM, WINDOWS_BYTES, WINDOWS_START } from '../../../src/base/bytes/wasm.js';
 import { compressLz4InJs, decompressLz4InJs, sequenceAt } from '../../../src/engine/sst/lz4-js.js';
 import { compressLz4, decompressLz4 } from '../../../src/engine/sst/lz4.js';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 
 function sample(random: Prng, length: number): Uint8Array {
   const bytes = new Uint8Array(length);

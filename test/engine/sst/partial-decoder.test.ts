@@ -10,7 +10,7 @@ import { type Codec, LZ4 } from '../../../src/engine/sst/codec.js';
 import { LookupResult } from '../../../src/engine/sst/lookup-result.js';
 import { compressLz4InJs } from '../../../src/engine/sst/lz4-js.js';
 import type { TableReader } from '../../../src/engine/sst/table-reader.js';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 import { compareEntries, type ModelEntry } from '../model-entry.js';
 import { build, modelGet, openBuilt, put, randomEntries, randomKey } from './table-model.js';
 

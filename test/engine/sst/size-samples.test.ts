@@ -10,7 +10,7 @@ import {
   SizeSampler,
   TABLE_STEP_MIN,
 } from '../../../src/engine/sst/size-samples.js';
-import { seeds } from '../../depth.js';
+import { seeds } from '../../support/depth.js';
 
 type Row = readonly [key: string, bytes: number, family?: number];
 

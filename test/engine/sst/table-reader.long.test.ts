@@ -7,7 +7,7 @@ import { LZ4 } from '../../../src/engine/sst/codec.js';
 import { LookupResult } from '../../../src/engine/sst/lookup-result.js';
 import type { TableBuilderOptions } from '../../../src/engine/sst/table-builder.js';
 import type { TableReader } from '../../../src/engine/sst/table-reader.js';
-import { seeds } from '../../depth.js';
+import { seeds } from '../../support/depth.js';
 import { entryAt, type ModelEntry, newestBackwards, previousKeyAt } from '../model-entry.js';
 import {
   build,

@@ -10,7 +10,7 @@ import {
   type RangeWrite,
   RecentWrites,
 } from '../../../src/engine/txn/recent-writes.js';
-import { seeds } from '../../depth.js';
+import { seeds } from '../../support/depth.js';
 
 const calls = vi.hoisted(() => ({ compares: 0 }));
 vi.mock(import('../../../src/base/bytes/bytes.js'), async (original) => {

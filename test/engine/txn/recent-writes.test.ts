@@ -11,7 +11,7 @@ import {
 import { encodeKey, hashEncodedKey } from '../../../src/engine/key.js';
 import { mergeSpans } from '../../../src/engine/encoded-ranges.js';
 import { RecentWrites } from '../../../src/engine/txn/recent-writes.js';
-import { seeds } from '../../depth.js';
+import { seeds } from '../../support/depth.js';
 
 const FAMILY = 0x10;
 const encoded = (key: string): Uint8Array => encodeKey(FAMILY, key);

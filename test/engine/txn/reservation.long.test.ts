@@ -5,7 +5,7 @@ import type { Db } from '../../../src/engine/db.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import type { Transaction } from '../../../src/engine/txn/transaction.js';
 import { patiently } from '../../crash/patience.js';
-import { seeds } from '../../depth.js';
+import { seeds } from '../../support/depth.js';
 import {
   killAndReopen,
   type OpenedDb,

@@ -4,7 +4,7 @@ import type { Db } from '../../../src/engine/db.js';
 import type { Isolation, RollbackReason } from '../../../src/engine/txn/transaction.js';
 import type { SimEnv } from '../../../src/sim/env/sim-env.js';
 import { patiently } from '../../crash/patience.js';
-import { expectError, rejectionOf, thrownBy } from '../../outcomes.js';
+import { expectError, rejectionOf, thrownBy } from '../../support/outcomes.js';
 import { openSim, rowsOf, text, TINY } from '../db-fixture.js';
 
 let db: Db;

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import type { Transaction } from '../../../src/engine/txn/transaction.js';
 import type { Savepoint } from '../../../src/engine/txn/write-set.js';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 import { openSim, rowsOf, text, TINY } from '../db-fixture.js';
 
 type Rows = Map<string, string>;

@@ -5,7 +5,7 @@ import { Prng } from '../../../src/base/prng.js';
 import { encodeKey, FAMILY_DEFAULT, KeyBuffer } from '../../../src/engine/key.js';
 import { mergeSpans } from '../../../src/engine/encoded-ranges.js';
 import { type PendingWrite, type Savepoint, WriteSet } from '../../../src/engine/txn/write-set.js';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 
 /** Counts the calls that a change must not make once per existing entry. */
 const calls = vi.hoisted(() => ({ compares: 0, sizes: 0 }));

@@ -10,7 +10,7 @@ import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js'
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
 import { abandon, namedFiles, openOn, WORKDIR } from '../../crash/simulation.js';
-import { truncate } from '../../files.js';
+import { truncate } from '../../support/files.js';
 import { filesBelow, text } from '../db-fixture.js';
 
 /** Six rows fill a memtable, and the second row starts the preparation. */

@@ -16,7 +16,7 @@ import {
   type WalContext,
 } from '../../../src/engine/wal/reader.js';
 import { WalWriter } from '../../../src/engine/wal/writer.js';
-import { seeds } from '../../depth.js';
+import { seeds } from '../../support/depth.js';
 import { FakeFs } from '../../log/fake-fs.js';
 import { appendBatch, readRows, type Row, WAL_INIT, WAL_PATH } from './wal-files.js';
 

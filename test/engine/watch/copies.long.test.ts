@@ -9,7 +9,7 @@ import { hasCode } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
 import { TableWriter } from '../../../src/engine/external/table-writer.js';
 import type { BatchInput } from '../../../src/requests/types.js';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 import { text, TINY } from '../db-fixture.js';
 import { openWatched, reopened, type Watched } from './watch-fixture.js';
 

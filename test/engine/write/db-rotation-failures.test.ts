@@ -1,7 +1,7 @@
 /** If a log rotation fails halfway, no acknowledged write may later be mistaken for corruption. */
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { MIB } from '../../../src/base/limits.js';
-import { succeeds } from '../../outcomes.js';
+import { succeeds } from '../../support/outcomes.js';
 import { killAndReopen, openSim, text, TINY } from '../db-fixture.js';
 
 const isManifest = (path: string): boolean => /MANIFEST-\d+$/.test(path);

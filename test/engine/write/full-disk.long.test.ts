@@ -7,8 +7,8 @@ import type { OpenOptions } from '../../../src/engine/options.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { readContent } from '../../crash/history.js';
 import { abandon, type Opened, openOn, SMALL } from '../../crash/simulation.js';
-import { IS_FULL } from '../../depth.js';
-import { KEY, keyIf } from '../../encryption.js';
+import { IS_FULL } from '../../support/depth.js';
+import { KEY, keyIf } from '../../support/encryption.js';
 
 const CAPACITY = 3_000_000;
 const INLINE: OpenOptions = { ...SMALL, valueThreshold: 100_000 };

@@ -8,7 +8,7 @@ import { runBlocking } from '../../../src/base/files/sync-steps.js';
 import { KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { abandon, namedFiles, openOn, SMALL, WORKDIR } from '../../crash/simulation.js';
-import { rejectionOf } from '../../outcomes.js';
+import { rejectionOf } from '../../support/outcomes.js';
 import { createDbEnv, filesBelow, text } from '../db-fixture.js';
 
 const large = (fill: string, bytes = 1000): Buffer => Buffer.alloc(bytes, fill);

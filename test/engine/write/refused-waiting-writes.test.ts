@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { Executor } from '../../../src/base/env.js';
 import { NokvError } from '../../../src/base/errors.js';
 import { type Db, openDb } from '../../../src/engine/db.js';
-import { rejectionOf } from '../../outcomes.js';
+import { rejectionOf } from '../../support/outcomes.js';
 import { openSim, TINY } from '../db-fixture.js';
 
 const ROW = Buffer.alloc(40_000, 'x');

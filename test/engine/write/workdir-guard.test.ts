@@ -21,7 +21,7 @@ import { createNodeEnv } from '../../../src/env/node-env.js';
 import { NodeFs } from '../../../src/env/node-fs.js';
 import { open, restoreBackup } from '../../../src/index.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
-import { hasLinux, hasPosix } from '../../requires.js';
+import { hasLinux, hasPosix } from '../../support/requires.js';
 
 /** Its monotonic time stands still, and its timers fire only in `fire`. */
 class StillClock extends NodeClock {

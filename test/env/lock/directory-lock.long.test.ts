@@ -23,8 +23,8 @@ import { holderState, ownLockRecord, processStartTime } from '../../../src/env/l
 import { createNodeHost } from '../../../src/env/node-host.js';
 import { NodeFs } from '../../../src/env/node-fs.js';
 import { trySocketLock } from '../../../src/env/lock/socket-lock.js';
-import { expectError, thrownBy } from '../../outcomes.js';
-import { hasLinux } from '../../requires.js';
+import { expectError, thrownBy } from '../../support/outcomes.js';
+import { hasLinux } from '../../support/requires.js';
 import { bundleFixture } from '../fixtures/bundle.js';
 import { lockSite, takeLockFile } from '../fixtures/lock-site.js';
 import { temporaryDirectory } from '../temp-directory.js';

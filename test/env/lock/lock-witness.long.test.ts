@@ -26,7 +26,7 @@ import { LockLease } from '../../../src/env/lock/lock-lease.js';
 import { NodeClock } from '../../../src/env/node-clock.js';
 import { NodeFs } from '../../../src/env/node-fs.js';
 import { WorkdirSocket } from '../../../src/env/lock/workdir-socket.js';
-import { hasLinux } from '../../requires.js';
+import { hasLinux } from '../../support/requires.js';
 import { bundleFixture } from '../fixtures/bundle.js';
 import { lockSite, takeLockFile } from '../fixtures/lock-site.js';
 import { temporaryDirectory } from '../temp-directory.js';

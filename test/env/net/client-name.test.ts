@@ -5,7 +5,7 @@ import type { Connection } from '../../../src/base/env.js';
 import { clientNameOf } from '../../../src/env/net/client-name.js';
 import { NodeNet } from '../../../src/env/net/node-net.js';
 
-const pem = (name: string): Buffer => readFileSync(`test/cli/fixtures/tls/${name}.pem`);
+const pem = (name: string): Buffer => readFileSync(`test/support/tls/${name}.pem`);
 const [cert, key] = [pem('cert'), pem('key')];
 const ignore = (): void => undefined;
 const handler = { onData: ignore, onDrain: ignore, onEnd: ignore, onClose: ignore };

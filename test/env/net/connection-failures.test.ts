@@ -9,7 +9,7 @@ import { createNodeEnv } from '../../../src/env/node-env.js';
 import { serveRpc } from '../../../src/rpc/net/server.js';
 import { FakeService } from '../../rpc/rpc-world.js';
 
-const pem = (name: string): Buffer => readFileSync(`test/cli/fixtures/tls/${name}.pem`);
+const pem = (name: string): Buffer => readFileSync(`test/support/tls/${name}.pem`);
 const [cert, key, expired] = [pem('cert'), pem('key'), pem('expired')];
 
 const netOf = (lookup: Lookup): NodeNet =>

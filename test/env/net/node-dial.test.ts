@@ -9,7 +9,7 @@ import { RecordedEnd } from './recorded-end.js';
 import { socketPath } from './socket-path.js';
 
 const LOOPBACK: ListenAddress = { host: '127.0.0.1', port: 0 };
-const pem = (name: string): Buffer => readFileSync(`test/cli/fixtures/tls/${name}.pem`);
+const pem = (name: string): Buffer => readFileSync(`test/support/tls/${name}.pem`);
 
 /** A server that answers in capitals. */
 async function serve(tls?: TlsMaterial, address = LOOPBACK): Promise<Listener> {

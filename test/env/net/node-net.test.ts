@@ -6,7 +6,7 @@ import { afterEach, describe, expect, it, onTestFinished } from 'vitest';
 import type { Connection, ListenAddress, Listener, TlsMaterial } from '../../../src/base/env.js';
 import { NetInput } from '../../../src/env/net/net-input.js';
 import { NodeNet } from '../../../src/env/net/node-net.js';
-import { hasLinux, hasPosix } from '../../requires.js';
+import { hasLinux, hasPosix } from '../../support/requires.js';
 import { temporaryDirectory } from '../temp-directory.js';
 import { RecordedEnd } from './recorded-end.js';
 import { socketPath } from './socket-path.js';
@@ -193,7 +193,7 @@ describe('NodeNet', () => {
   );
 
   it('reports what is wrong with the TLS files', async () => {
-    const read = (name: string): Buffer => readFileSync(`test/cli/fixtures/tls/${name}.pem`);
+    const read = (name: string): Buffer => readFileSync(`test/support/tls/${name}.pem`);
     const [cert, key] = [read('cert'), read('key')];
     const listen = (material: TlsMaterial): Promise<Listener> =>
       new NodeNet().listen({ host: '127.0.0.1', port: 0 }, material, () => {

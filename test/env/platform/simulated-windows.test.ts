@@ -8,7 +8,7 @@ import { tableName } from '../../../src/engine/files/file-names.js';
 import { checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { BACKUPS, openOn, restoredRows, rowsOf } from '../../backup/backup-fixture.js';
-import { type PlatformName, PLATFORMS } from '../../platforms.js';
+import { type PlatformName, PLATFORMS } from '../../support/platforms.js';
 
 async function openWithTable(platform: PlatformName) {
   const fs = new MemFs(PLATFORMS[platform]);

@@ -4,7 +4,7 @@ import { expect, it } from 'vitest';
 import type { S3Credentials, S3Options } from '../../../src/base/object-store.js';
 import { findSecrets, hideSecrets } from '../../../src/base/text/secrets.js';
 import { s3SettingsOf } from '../../../src/env/s3/s3-settings.js';
-import { thrownBy } from '../../outcomes.js';
+import { thrownBy } from '../../support/outcomes.js';
 
 const KEYS = { AWS_ACCESS_KEY_ID: 'id', AWS_SECRET_ACCESS_KEY: 'hunter2\n' };
 const ALL = {

@@ -10,7 +10,7 @@ import { checkTarget, claimTarget } from '../../../src/backup/target/target.js';
 import { createNodeEnv } from '../../../src/env/node-env.js';
 import { s3SettingsOf } from '../../../src/env/s3/s3-settings.js';
 import { S3Store, type S3Tuning } from '../../../src/env/s3/s3-store.js';
-import { hasS3Server } from '../../requires.js';
+import { hasS3Server } from '../../support/requires.js';
 import {
   type Answer,
   BUCKET,

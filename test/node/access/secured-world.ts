@@ -9,7 +9,7 @@ import { RotatingSecret } from '../../../src/env/shared-secret.js';
 import type { PdMemberOptions } from '../../../src/node/pd/member.js';
 import type { NodeOptions } from '../../../src/node/store/node.js';
 import { type Access, KeptLog, passwordOf, withAccount } from '../../auth/catalogs.js';
-import { type NodeName, SimulatedCluster } from '../../simulated-cluster.js';
+import { type NodeName, SimulatedCluster } from '../../support/simulated-cluster.js';
 
 export const SECRET = 'the secret of the cluster';
 

@@ -17,10 +17,10 @@ import { findEvidence } from '../../../src/raftstore/recovery/txn-evidence.js';
 import { timestampOf, wallMsOf } from '../../../src/base/time/timestamp.js';
 import type { Call } from '../../../src/rpc/messages/calls.js';
 import type { TransactionId } from '../../../src/rpc/messages/txn.js';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 import { passwordOf } from '../../auth/catalogs.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
-import { text } from '../../utf8.js';
+import { text } from '../../support/utf8.js';
 import { credentialsOf, SECRET, SecuredWorld } from './secured-world.js';
 
 const DENIED = { code: 'NOKV_DENIED', outcome: 'none' };

@@ -2,7 +2,7 @@
 import { expect, it } from 'vitest';
 import { storeCalls } from '../../../src/node/store/store-calls.js';
 import { PD_REGION, pdStoreId } from '../../../src/rpc/pd-region.js';
-import { startCluster } from '../../simulated-cluster.js';
+import { startCluster } from '../../support/simulated-cluster.js';
 
 it('a node that inspects a member of PD gets the replica and the address of that member', async () => {
   const world = await startCluster({ stores: [1], cuts: ['m'] });

@@ -18,10 +18,10 @@ import { type MetricsServer, startMetricsServer } from '../../../src/metrics/met
 import { type PdMember, startPdMember } from '../../../src/node/pd/member.js';
 import { pageFiles } from '../../../src/node/pd/page-files.js';
 import { MEMBER_ALARMS_VIEW, PdSite } from '../../../src/node/pd/pd-site.js';
-import { succeeds } from '../../outcomes.js';
+import { succeeds } from '../../support/outcomes.js';
 import { regionOf, statusOf } from '../../pd/reports.js';
-import { freePort } from '../../ports.js';
-import { findProgram, has } from '../../requires.js';
+import { freePort } from '../../support/ports.js';
+import { findProgram, has } from '../../support/requires.js';
 
 const REGIONS = 10_000;
 const SECRET = 'between us';

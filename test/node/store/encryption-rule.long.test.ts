@@ -1,7 +1,7 @@
 /** A cluster remembers that its stores have keys, and then refuses a new store without one. */
 import { describe, expect, it } from 'vitest';
 import { encryptionRuleOf, withEncryptionRule } from '../../../src/rpc/messages/key-rule.js';
-import { type ClusterOptions, SimulatedCluster } from '../../simulated-cluster.js';
+import { type ClusterOptions, SimulatedCluster } from '../../support/simulated-cluster.js';
 
 const rulesOf = ({ nodes }: SimulatedCluster): string[] => [
   ...new Set(Array.from(nodes.values(), ({ cluster }) => encryptionRuleOf(cluster.record))),

@@ -20,7 +20,7 @@ it('a node is ready while it waits for its first start, and again once its repli
 });
 
 it('only the probes work without a valid client certificate, also in a resumed TLS session', async () => {
-  const pem = (name: string) => readFileSync(`test/cli/fixtures/tls/${name}.pem`);
+  const pem = (name: string) => readFileSync(`test/support/tls/${name}.pem`);
   const own = { cert: pem('cert'), key: pem('key') };
   const source = { stats: () => ({}), health: () => '', readiness: () => 'not yet' };
   const server = await startMetricsServer(source, {}, { ...own, ca: own.cert });

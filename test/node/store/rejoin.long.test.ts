@@ -7,9 +7,9 @@ import { ClusterAdmin } from '../../../src/client/admin/cluster-admin.js';
 import { WORKDIR_KEY_NAMES } from '../../../src/base/files/marker-names.js';
 import { setAsideSteps } from '../../../src/raftstore/lifecycle/set-aside.js';
 import { type Rejoined, rejoinStore } from '../../../src/node/store/rejoin.js';
-import { expectError, rejectionOf } from '../../outcomes.js';
+import { expectError, rejectionOf } from '../../support/outcomes.js';
 import { RepairWorld, WORKDIR } from '../../raftstore/repair-world.js';
-import { regionsCutAt } from '../../simulated-world.js';
+import { regionsCutAt } from '../../support/simulated-world.js';
 import { fingerprint } from '../../crash/simulation.js';
 
 const ALL = [1, 2, 3];

@@ -9,8 +9,8 @@ import {
   weightOf,
 } from '../../../src/pd/schedule/snapshot.js';
 import { schedule } from '../../../src/pd/schedule/schedule.js';
-import { repetitions } from '../../depth.js';
-import { runDataDriven } from '../../datadriven.js';
+import { repetitions } from '../../support/depth.js';
+import { runDataDriven } from '../../support/datadriven.js';
 import { operatorText, readDrawing, readMs, refusalText } from './drawing.js';
 
 describe('schedule', () => {

@@ -5,7 +5,7 @@
 import { describe, expect, it } from 'vitest';
 import { NokvError, RaftError } from '../../../src/base/errors.js';
 import { Prng } from '../../../src/base/prng.js';
-import { expectError, thrownBy } from '../../outcomes.js';
+import { expectError, thrownBy } from '../../support/outcomes.js';
 import { describeEntries } from '../harness/describe.js';
 import {
   ConfState,
@@ -32,7 +32,7 @@ import {
   type RaftConfig,
   type RaftStorage,
 } from '../../../src/raft/core/index.js';
-import { seeds } from '../../depth.js';
+import { seeds } from '../../support/depth.js';
 import { MemoryStorage } from '../harness/memory-storage.js';
 import { Cluster, newNode, RANDOM, type Member } from './cluster.js';
 

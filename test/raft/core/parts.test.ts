@@ -27,7 +27,7 @@ import { MemoryStorage } from '../harness/memory-storage.js';
 import { JointConfig, MajorityConfig } from '../../../src/raft/core/quorum.js';
 import { ConfState, equalConfStates, Snapshot } from '../../../src/raft/core/state.js';
 import { ProgressTracker } from '../../../src/raft/core/tracker.js';
-import { seeds } from '../../depth.js';
+import { seeds } from '../../support/depth.js';
 
 /** Runs with a fresh generator per round; a failure names the seed of its round. */
 function rounds(run: (random: Prng) => void): void {

@@ -20,7 +20,7 @@ import {
   ENTRY_CONF_CHANGE_V2,
   ENTRY_NORMAL,
 } from '../../../src/raft/core/index.js';
-import { utf8 } from '../../utf8.js';
+import { utf8 } from '../../support/utf8.js';
 import { MemoryStorage } from '../harness/memory-storage.js';
 import { Cluster, newNode, RANDOM } from './cluster.js';
 

@@ -6,7 +6,7 @@
  */
 import { ConfChanger, type ChangeResult } from '../../../src/raft/core/conf-changer.js';
 import { ProgressTracker } from '../../../src/raft/core/tracker.js';
-import type { ScriptCase } from '../../datadriven-file.js';
+import type { ScriptCase } from '../../support/datadriven-file.js';
 import { mustScan, parseBool, ReportedError, valueOf } from './go-parse.js';
 import { parseConfChanges } from './interaction-script.js';
 

@@ -1,6 +1,6 @@
 /** Words of a script as Go's strconv reads them, with its error texts where a script can print them. */
 import { quoteBytes } from '../../../src/raft/core/go-text.js';
-import type { ScriptArg, ScriptCase } from '../../datadriven-file.js';
+import type { ScriptArg, ScriptCase } from '../../support/datadriven-file.js';
 
 /** The script itself is wrong: where the original runner stops, without output to compare. */
 export class ScriptError extends Error {

@@ -34,7 +34,7 @@ import {
   type AnyConfChange,
   type ConfChangeSingle,
 } from '../../../src/raft/core/index.js';
-import type { ScriptCase } from '../../datadriven-file.js';
+import type { ScriptCase } from '../../support/datadriven-file.js';
 import {
   argAt,
   mustScan,

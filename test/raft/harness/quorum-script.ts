@@ -14,7 +14,7 @@ import {
   MajorityConfig,
   type AckedIndexer,
 } from '../../../src/raft/core/quorum.js';
-import type { ScriptCase } from '../../datadriven-file.js';
+import type { ScriptCase } from '../../support/datadriven-file.js';
 import { mustScan, parseUint, ScriptError } from './go-parse.js';
 
 const VOTE_NAMES = { 1: 'VotePending', 2: 'VoteLost', 3: 'VoteWon' } as const;

@@ -7,7 +7,12 @@
  */
 import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { endLine, formatScript, parseScript, type ScriptCase } from '../../datadriven-file.js';
+import {
+  endLine,
+  formatScript,
+  parseScript,
+  type ScriptCase,
+} from '../../support/datadriven-file.js';
 import { CONFCHANGE_COMMANDS, confchangeRunner } from './confchange-script.js';
 import { interactionRunner } from './interaction-script.js';
 import { QUORUM_COMMANDS, runQuorum } from './quorum-script.js';

@@ -8,7 +8,7 @@ import { type CrashPolicy, KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/sim
 import type { FaultRule } from '../../../src/sim/env/mem-faults.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
-import { utf8 } from '../../utf8.js';
+import { utf8 } from '../../support/utf8.js';
 
 /** Nothing stays in the cache, so every written entry is read from the place that its slot names. */
 const OPTIONS = { segmentBytes: 1e6, cacheBytes: 0 };

@@ -18,7 +18,7 @@ import { RaftLog } from '../../../src/raft/core/log.js';
 import { JointConfig, MajorityConfig } from '../../../src/raft/core/quorum.js';
 import { Raft } from '../../../src/raft/core/raft.js';
 import { ProgressTracker } from '../../../src/raft/core/tracker.js';
-import { all, patch, replaceMethod, type Undo, wrapMethod } from '../../patch.js';
+import { all, patch, replaceMethod, type Undo, wrapMethod } from '../../support/patch.js';
 import { Disk } from './disk.js';
 import type { Invariant } from './violation.js';
 

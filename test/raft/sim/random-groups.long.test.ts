@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 import { checkSeeds, coverageProblems, violationText } from './check-seeds.js';
 import { Counts } from './counts.js';
 import { runSteps, stepsOf } from './run-seed.js';

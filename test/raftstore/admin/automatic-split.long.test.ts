@@ -9,8 +9,8 @@ import type { Peer } from '../../../src/raftstore/peer.js';
 import { found, OVERLOADED } from '../../../src/raftstore/responses.js';
 import type { NodeStatus } from '../../../src/rpc/messages/status.js';
 import { withUnsampledTables } from '../../engine/unsampled-tables.js';
-import { FOUR_REGIONS, SimulatedCluster, startCluster } from '../../simulated-cluster.js';
-import { SimulatedWorld } from '../../simulated-world.js';
+import { FOUR_REGIONS, SimulatedCluster, startCluster } from '../../support/simulated-cluster.js';
+import { SimulatedWorld } from '../../support/simulated-world.js';
 
 it('a node that is slow to stop does not ask its closed database for sizes', async () => {
   const world = await startCluster({ cuts: FOUR_REGIONS });

@@ -6,8 +6,8 @@ import type { Call, RpcResponse } from '../../../src/rpc/messages/calls.js';
 import type { NodeStatus } from '../../../src/rpc/messages/status.js';
 import type { RegionMeta } from '../../../src/raftstore/region/metadata.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
-import { repetitions } from '../../depth.js';
-import { utf8 } from '../../utf8.js';
+import { repetitions } from '../../support/depth.js';
+import { utf8 } from '../../support/utf8.js';
 import { addressOf, IDS, putCall, startGroup, type StoreGroup } from '../store-group.js';
 
 const votersOf = (group: StoreGroup): number => {

@@ -5,8 +5,8 @@ import { decodeStoreRow, regionKey, STORE_KEY } from '../../../src/raftstore/reg
 import { problemOf } from '../../../src/raftstore/status/store-status.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import type { Call, RequestId, RpcResponse } from '../../../src/rpc/messages/calls.js';
-import { repetitions } from '../../depth.js';
-import { utf8 } from '../../utf8.js';
+import { repetitions } from '../../support/depth.js';
+import { utf8 } from '../../support/utf8.js';
 import { IDS, putCall } from '../store-group.js';
 import { TwoRegions } from '../two-regions.js';
 

@@ -7,7 +7,7 @@ import type { RegionEntry } from '../../../src/raftstore/region/entry.js';
 import type { RegionMeta } from '../../../src/raftstore/region/metadata.js';
 import type { MergeMessage } from '../../../src/rpc/messages/peer.js';
 import { SimClock } from '../../../src/sim/env/sim-clock.js';
-import { utf8 } from '../../utf8.js';
+import { utf8 } from '../../support/utf8.js';
 import { metaOf } from '../region-meta.js';
 
 const LAST_VERSION = 120;

@@ -6,8 +6,8 @@ import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js
 import { Joiner } from '../../../src/raftstore/lifecycle/join.js';
 import { Regions } from '../../../src/raftstore/regions.js';
 import type { PeerMessage } from '../../../src/rpc/messages/peer.js';
-import { patch, type Undo, wrapMethod } from '../../patch.js';
-import { utf8 } from '../../utf8.js';
+import { patch, type Undo, wrapMethod } from '../../support/patch.js';
+import { utf8 } from '../../support/utf8.js';
 import { ignoreOverlaps } from './merge-rules.js';
 import { IDS } from '../store-group.js';
 import type { Rule } from '../txn/transaction-rules.js';

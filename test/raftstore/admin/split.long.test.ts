@@ -7,7 +7,7 @@ import type { Call, RpcResponse } from '../../../src/rpc/messages/calls.js';
 import type { NodeStatus } from '../../../src/rpc/messages/status.js';
 import type { Peer } from '../../../src/raftstore/peer.js';
 import { requestFor } from '../../rpc/request-for.js';
-import { utf8 } from '../../utf8.js';
+import { utf8 } from '../../support/utf8.js';
 import { addressOf, IDS } from '../store-group.js';
 import { TwoRegions } from '../two-regions.js';
 

@@ -2,7 +2,7 @@
 import { expect, it, vi } from 'vitest';
 import type * as Records from '../../../src/rpc/messages/cluster-record.js';
 import type * as Greeting from '../../../src/rpc/net/handshake.js';
-import { startCluster } from '../../simulated-cluster.js';
+import { startCluster } from '../../support/simulated-cluster.js';
 
 /** These stores say that they speak version 2 of the protocol. */
 const oldStores = vi.hoisted(() => new Set<number>());

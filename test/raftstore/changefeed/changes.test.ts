@@ -7,8 +7,8 @@ import type {
   ChangesCall,
   ChangesResult,
 } from '../../../src/rpc/messages/changes.js';
-import { wrapMethod } from '../../patch.js';
-import { utf8 } from '../../utf8.js';
+import { wrapMethod } from '../../support/patch.js';
+import { utf8 } from '../../support/utf8.js';
 import type { StoreGroup } from '../store-group.js';
 import { TwoRegions } from '../two-regions.js';
 

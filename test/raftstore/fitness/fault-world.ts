@@ -3,9 +3,9 @@ import type { ClusterClient } from '../../../src/client/index.js';
 import { type ClusterNode, DEFAULT_TIMES } from '../../../src/node/store/node.js';
 import type { Peer } from '../../../src/raftstore/peer.js';
 import type { RpcResponse } from '../../../src/rpc/messages/calls.js';
-import { succeeds } from '../../outcomes.js';
+import { succeeds } from '../../support/outcomes.js';
 import { requestFor } from '../../rpc/request-for.js';
-import { type ClusterOptions, SimulatedCluster } from '../../simulated-cluster.js';
+import { type ClusterOptions, SimulatedCluster } from '../../support/simulated-cluster.js';
 
 export const IDS = [1, 2, 3];
 

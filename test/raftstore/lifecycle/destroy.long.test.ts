@@ -4,9 +4,9 @@ import { NokvError } from '../../../src/base/errors.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { Applier } from '../../../src/raftstore/applier.js';
 import { Regions } from '../../../src/raftstore/regions.js';
-import { all, wrapMethod } from '../../patch.js';
-import { startCluster } from '../../simulated-cluster.js';
-import { text } from '../../utf8.js';
+import { all, wrapMethod } from '../../support/patch.js';
+import { startCluster } from '../../support/simulated-cluster.js';
+import { text } from '../../support/utf8.js';
 
 it('frees the keys of a merged region although the first write of its metadata fails', async () => {
   const world = await startCluster({ cuts: ['n'] });

@@ -2,7 +2,7 @@
 import { afterEach, expect, it, vi } from 'vitest';
 import { MSG_PRE_VOTE } from '../../../src/raft/core/index.js';
 import { Peer } from '../../../src/raftstore/peer.js';
-import { type SimulatedCluster, startCluster, timesOf } from '../../simulated-cluster.js';
+import { type SimulatedCluster, startCluster, timesOf } from '../../support/simulated-cluster.js';
 
 const keysOf = (regions: number): string[] =>
   Array.from({ length: regions }, (_, i) => `k${100 + i}`);

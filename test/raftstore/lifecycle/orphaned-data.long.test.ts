@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
-import { utf8 } from '../../utf8.js';
+import { utf8 } from '../../support/utf8.js';
 import { IDS } from '../store-group.js';
 import { TwoRegions } from '../two-regions.js';
 

@@ -7,7 +7,7 @@ import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import { writeMode } from '../../../src/engine/files/mode-file.js';
 import { RegionReader, TIME_UNKNOWN } from '../../../src/raftstore/read/region-reader.js';
 import { createDbEnv } from '../../engine/db-fixture.js';
-import { utf8 } from '../../utf8.js';
+import { utf8 } from '../../support/utf8.js';
 
 it('shows no write later than the timestamp that it returns', async () => {
   const first = createDbEnv();

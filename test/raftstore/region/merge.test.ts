@@ -14,7 +14,7 @@ import {
   NONE_REFUSED,
   type RegionMeta,
 } from '../../../src/raftstore/region/metadata.js';
-import { utf8 } from '../../utf8.js';
+import { utf8 } from '../../support/utf8.js';
 import { metaOf } from '../region-meta.js';
 
 const take = (target: RegionMeta, source: RegionMeta, confVersion = 1): RegionMeta =>

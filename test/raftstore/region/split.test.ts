@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { ConfState } from '../../../src/raft/core/index.js';
 import { applySplit, PARENTS_MAX } from '../../../src/raftstore/region/split.js';
-import { utf8 } from '../../utf8.js';
+import { utf8 } from '../../support/utf8.js';
 import { metaOf } from '../region-meta.js';
 
 const key = utf8('g');

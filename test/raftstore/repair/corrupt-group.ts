@@ -6,7 +6,7 @@ import type { OpenOptions } from '../../../src/engine/options.js';
 import type { TableReader } from '../../../src/engine/sst/table-reader.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
 import type { MemFs } from '../../../src/sim/env/mem-fs.js';
-import { utf8 } from '../../utf8.js';
+import { utf8 } from '../../support/utf8.js';
 import { type GroupOptions, IDS } from '../store-group.js';
 import { put, TwoRegions } from '../two-regions.js';
 

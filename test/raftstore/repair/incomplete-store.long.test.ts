@@ -6,7 +6,7 @@ import { checkWorkdir } from '../../../src/engine/inspect/check-workdir.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM, locksOf } from '../../../src/engine/key.js';
 import { systemPut } from '../../../src/raftstore/system-rows.js';
 import { createSimEnv } from '../../../src/sim/env/sim-env.js';
-import { utf8 } from '../../utf8.js';
+import { utf8 } from '../../support/utf8.js';
 import { IDS } from '../store-group.js';
 import { CorruptGroup, valueOf } from './corrupt-group.js';
 

@@ -1,7 +1,7 @@
 /** A store keeps a table that it cannot read until another replica has proved that it has the rows, and tries the table again meanwhile. */
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { FAMILY_DEFAULT, locksOf } from '../../../src/engine/key.js';
-import { utf8 } from '../../utf8.js';
+import { utf8 } from '../../support/utf8.js';
 import { IDS } from '../store-group.js';
 import { CorruptGroup, valueOf } from './corrupt-group.js';
 

@@ -5,7 +5,7 @@ import { Salvager } from '../../../src/engine/region/salvager.js';
 import type { KnownRoute } from '../../../src/pd/routes.js';
 import { nextSafePoints } from '../../../src/pd/safe-points.js';
 import { emptyRegion } from '../../../src/raftstore/lifecycle/initial-metadata.js';
-import { wrapMethod } from '../../patch.js';
+import { wrapMethod } from '../../support/patch.js';
 import { CorruptGroup, valueOf } from './corrupt-group.js';
 
 /** The lock of this value fills a block of its own. */

@@ -1,7 +1,7 @@
 /** Leaders replace the replicas that a store has lost, and stores drop the replicas of regions that no longer exist. */
 import { describe, expect, it, vi } from 'vitest';
 import { MERGED_MAX } from '../../../src/raftstore/region/merge.js';
-import { regionsCutAt } from '../../simulated-world.js';
+import { regionsCutAt } from '../../support/simulated-world.js';
 import { DEAD_MS, RepairWorld } from '../repair-world.js';
 
 const ALL = [1, 2, 3];

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { CorruptionError, IoError } from '../../../src/base/errors.js';
 import { FAMILY_DEFAULT, FAMILY_SYSTEM, locksOf } from '../../../src/engine/key.js';
-import { utf8 } from '../../utf8.js';
+import { utf8 } from '../../support/utf8.js';
 import { IDS } from '../store-group.js';
 import { put } from '../two-regions.js';
 import { CorruptGroup, KEYS, valueOf } from './corrupt-group.js';

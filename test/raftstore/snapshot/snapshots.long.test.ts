@@ -4,8 +4,8 @@ import { IoError } from '../../../src/base/errors.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { ClusterDb } from '../../../src/engine/region/cluster-db.js';
 import { problemOf } from '../../../src/raftstore/status/store-status.js';
-import { IS_FULL } from '../../depth.js';
-import { utf8 } from '../../utf8.js';
+import { IS_FULL } from '../../support/depth.js';
+import { utf8 } from '../../support/utf8.js';
 import { IDS, startGroup, type StoreGroup } from '../store-group.js';
 
 const LIMITS = { limits: { keptBytes: 2000, keptBytesMax: 4000 } };

@@ -2,7 +2,7 @@
 import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT, commitRecordsOf } from '../../../src/engine/key.js';
 import type { OpenedStore } from '../../../src/raftstore/lifecycle/open-store.js';
-import { utf8 } from '../../utf8.js';
+import { utf8 } from '../../support/utf8.js';
 import { TwoRegions } from '../two-regions.js';
 
 const FOREVER = 1;

@@ -5,7 +5,7 @@ import { MSG_APP } from '../../../src/raft/core/index.js';
 import { wallMsOf } from '../../../src/base/time/timestamp.js';
 import { CLUSTER_VERSION_OF_PROTOCOL_4 } from '../../../src/rpc/messages/cluster-record.js';
 import type { PeerMessage } from '../../../src/rpc/messages/peer.js';
-import { utf8 } from '../../utf8.js';
+import { utf8 } from '../../support/utf8.js';
 import { addressOf, IDS } from '../store-group.js';
 import { TwoRegions } from '../two-regions.js';
 

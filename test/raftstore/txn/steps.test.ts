@@ -10,7 +10,7 @@ import { readCommitRecord, type TxnContext } from '../../../src/raftstore/txn/re
 import { rollback } from '../../../src/raftstore/txn/rollback.js';
 import type { Write } from '../../../src/raftstore/write/write-evaluator.js';
 import type { PrewriteCall } from '../../../src/rpc/messages/txn.js';
-import { text, utf8 } from '../../utf8.js';
+import { text, utf8 } from '../../support/utf8.js';
 import {
   type LeaderState,
   NOW_MS,

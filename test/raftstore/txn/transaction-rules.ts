@@ -12,7 +12,7 @@ import { Regions } from '../../../src/raftstore/regions.js';
 import { StoreTimestamps } from '../../../src/raftstore/time/store-timestamps.js';
 import { RegionWriteQueue } from '../../../src/raftstore/write/region-write-queue.js';
 import { WriteEvaluator } from '../../../src/raftstore/write/write-evaluator.js';
-import { patch, type Undo, wrapMethod } from '../../patch.js';
+import { patch, type Undo, wrapMethod } from '../../support/patch.js';
 import type { TwoRegions } from '../two-regions.js';
 
 export interface Rule {

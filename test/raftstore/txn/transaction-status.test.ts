@@ -5,7 +5,7 @@ import { timestampOf, wallMsOf } from '../../../src/base/time/timestamp.js';
 import { PeerRequests } from '../../../src/raftstore/peer-requests.js';
 import type { Call, RpcResponse } from '../../../src/rpc/messages/calls.js';
 import { requestFor } from '../../rpc/request-for.js';
-import { utf8 } from '../../utf8.js';
+import { utf8 } from '../../support/utf8.js';
 import { put, TwoRegions } from '../two-regions.js';
 
 async function passSafePoint(two: TwoRegions): Promise<void> {

@@ -4,7 +4,7 @@ import type { RowRange } from '../../../src/base/key-range.js';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { RpcResponse } from '../../../src/rpc/messages/calls.js';
 import { CLEAR_REFUSED, CLEAR_ROWS_MAX } from '../../../src/rpc/messages/kv.js';
-import { utf8 } from '../../utf8.js';
+import { utf8 } from '../../support/utf8.js';
 import { putCall, startGroup, type StoreGroup } from '../store-group.js';
 
 const family = FAMILY_DEFAULT;

@@ -5,7 +5,7 @@ import { Entry, ENTRY_NORMAL } from '../../../src/raft/core/index.js';
 import { encodeRegionEntry } from '../../../src/raftstore/region/entry.js';
 import { TransactionChanges } from '../../../src/raftstore/txn/lock-table.js';
 import { type Proposal, Proposals } from '../../../src/raftstore/write/proposals.js';
-import { utf8 } from '../../utf8.js';
+import { utf8 } from '../../support/utf8.js';
 import { metaOf } from '../region-meta.js';
 
 const KEY = utf8('key');

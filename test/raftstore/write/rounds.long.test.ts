@@ -9,7 +9,7 @@ import { ROUND_MS_MAX } from '../../../src/raftstore/write/rounds.js';
 import type { Call, RequestId, RpcResponse } from '../../../src/rpc/messages/calls.js';
 import type { PeerMessage } from '../../../src/rpc/messages/peer.js';
 import { requestFor } from '../../rpc/request-for.js';
-import { utf8 } from '../../utf8.js';
+import { utf8 } from '../../support/utf8.js';
 import { putCall, startGroup } from '../store-group.js';
 import { put, TwoRegions } from '../two-regions.js';
 

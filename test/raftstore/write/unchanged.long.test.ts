@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { FAMILY_DEFAULT } from '../../../src/engine/key.js';
 import type { RpcResponse } from '../../../src/rpc/messages/calls.js';
 import type { ReadSnapshot, RowOperation, Unchanged } from '../../../src/rpc/messages/kv.js';
-import { utf8 } from '../../utf8.js';
+import { utf8 } from '../../support/utf8.js';
 import { putCall, startGroup, type StoreGroup } from '../store-group.js';
 
 const family = FAMILY_DEFAULT;

@@ -2,7 +2,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import type { Backend } from '../../../src/redis/backend.js';
-import { IS_FULL, seeds } from '../../depth.js';
+import { IS_FULL, seeds } from '../../support/depth.js';
 import { OneNodeCluster } from '../backend/cluster/cluster-fixture.js';
 import { serve } from '../backend/embedded/backend-fixture.js';
 import { type Answer, quoted, runCommand } from './command-runner.js';

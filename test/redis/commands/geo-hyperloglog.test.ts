@@ -10,7 +10,7 @@ import {
   REGISTERS,
 } from '../../../src/redis/commands/hyperloglog/format.js';
 import { estimate } from '../../../src/redis/commands/hyperloglog/hyperloglog-commands.js';
-import { seeds } from '../../depth.js';
+import { seeds } from '../../support/depth.js';
 import { serve } from '../backend/embedded/backend-fixture.js';
 import { embedded } from '../push/peers.js';
 import { answerLines, runCommand } from './command-runner.js';

@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { has } from '../../requires.js';
+import { has } from '../../support/requires.js';
 import type { Answer } from './command-runner.js';
 import { RespClient } from './resp-client.js';
 

@@ -1,7 +1,7 @@
 /** Sentinel, PING and WAIT on a simulated cluster whose gateways and stores die. */
 import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 import type { Peer } from '../push/peers.js';
 import { gatewayHost, GroupWorld } from './group-world.js';
 

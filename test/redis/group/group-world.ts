@@ -6,7 +6,7 @@ import { GatewayLink } from '../../../src/redis/backend/relay/gateway-link.js';
 import { DATA_COMMANDS } from '../../../src/redis/commands/data-commands.js';
 import { GatewayConfig, type GatewayConfigInput } from '../../../src/redis/config.js';
 import { Gateway } from '../../../src/redis/gateway.js';
-import { SimulatedCluster } from '../../simulated-cluster.js';
+import { SimulatedCluster } from '../../support/simulated-cluster.js';
 import { MemClient } from '../mem-net.js';
 import { FACTS } from '../gateway-fixture.js';
 import { Peer } from '../push/peers.js';

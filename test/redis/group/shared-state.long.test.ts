@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { NokvError } from '../../../src/base/errors.js';
 import { decodeRow, type SettingsRow } from '../../../src/redis/group/shared-settings.js';
 import { encodeJson } from '../../../src/redis/group/shared-state.js';
-import { all, patch } from '../../patch.js';
+import { all, patch } from '../../support/patch.js';
 import { GroupWorld } from './group-world.js';
 
 const TIMEOUT = 'CONFIG GET timeout';

@@ -1,7 +1,7 @@
 /** Another program may alter the rows of a collection. That must harm this key only. */
 import { expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
-import { seeds } from '../../depth.js';
+import { seeds } from '../../support/depth.js';
 import { embedded } from '../push/peers.js';
 
 /** Only another key has these bytes. */

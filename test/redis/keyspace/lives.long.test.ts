@@ -4,7 +4,7 @@ import { SILENT_LOG } from '../../../src/base/env.js';
 import { Prng } from '../../../src/base/prng.js';
 import { Reaper } from '../../../src/redis/keyspace/reaper.js';
 import { DUE_ROWS, ELEMENT_ROWS, OWNER_ROWS } from '../../../src/redis/keyspace/row-keys.js';
-import { seeds } from '../../depth.js';
+import { seeds } from '../../support/depth.js';
 import {
   killAndServe,
   serve,

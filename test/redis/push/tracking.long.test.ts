@@ -1,7 +1,7 @@
 /** Client-side caching on one gateway. Two gateways are in test/redis/backend/cluster/relay.long.test.ts. */
 import { expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 import { KEYS } from '../commands/draws.js';
 import { randomCommand } from '../commands/random-command.js';
 import { request } from '../gateway-fixture.js';

@@ -2,7 +2,7 @@
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import { Crc64 } from '../../../src/redis/rdb/crc64.js';
-import { repetitions, SEED } from '../../depth.js';
+import { repetitions, SEED } from '../../support/depth.js';
 import { serve } from '../backend/embedded/backend-fixture.js';
 import { answerLines } from '../commands/command-runner.js';
 import { hasRedis, RedisProcess } from '../commands/redis-process.js';

@@ -1,7 +1,7 @@
 /** When a gateway loads Lua. The time that this takes must not count against the TTLs that a script writes. */
 import { expect, it, onTestFinished } from 'vitest';
 import { SCRIPT_TOOLS } from '../../../src/env/script-tools.js';
-import { patch } from '../../patch.js';
+import { patch } from '../../support/patch.js';
 import { serve } from '../backend/embedded/backend-fixture.js';
 import { Peers } from '../push/peers.js';
 

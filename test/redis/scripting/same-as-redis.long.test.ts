@@ -5,7 +5,7 @@
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
-import { repetitions, SEED } from '../../depth.js';
+import { repetitions, SEED } from '../../support/depth.js';
 import type { Answer } from '../commands/command-runner.js';
 import { hasRedis, RedisProcess } from '../commands/redis-process.js';
 import { randomScript } from './random-script.js';

@@ -5,7 +5,7 @@ import { Prng } from '../../../src/base/prng.js';
 import { lrange } from '../../../src/redis/commands/list/elements.js';
 import { heldBytesOf } from '../../../src/redis/session/reply-queue.js';
 import { RespWriter } from '../../../src/redis/protocol/resp-writer.js';
-import { seeds } from '../../depth.js';
+import { seeds } from '../../support/depth.js';
 import { MeteredStore, runOn } from './metered-store.js';
 
 const LENGTHS = [0, 0, 0, 0, 20, 48, 48, 49, 64, 400, 860];

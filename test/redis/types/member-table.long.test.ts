@@ -8,7 +8,7 @@ import { Keyspace } from '../../../src/redis/keyspace/keyspace.js';
 import { ELEMENT_ROWS } from '../../../src/redis/keyspace/row-keys.js';
 import { RedisError, type Reply, ReplyMap, ReplySet } from '../../../src/redis/protocol/reply.js';
 import { MemberTable, type TableType } from '../../../src/redis/types/table/member-table.js';
-import { seeds } from '../../depth.js';
+import { seeds } from '../../support/depth.js';
 import { MemoryBackend } from '../memory-backend.js';
 
 const COMMANDS = new Map(DATA_COMMANDS.map((command) => [command.name, command]));

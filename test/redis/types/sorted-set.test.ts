@@ -3,7 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { Prng } from '../../../src/base/prng.js';
 import type { ScoredMember } from '../../../src/redis/types/zset/score-key.js';
 import { SortedSet } from '../../../src/redis/types/zset/sorted-set.js';
-import { seeds } from '../../depth.js';
+import { seeds } from '../../support/depth.js';
 import { FetchingStore } from './fetching-store.js';
 
 const SCORES = [

@@ -4,7 +4,7 @@ import { Prng } from '../../../src/base/prng.js';
 import { NIL_ARRAY } from '../../../src/redis/protocol/reply.js';
 import { idOfKey, keyOfId } from '../../../src/redis/types/stream/record.js';
 import { PART_MAX, streamId } from '../../../src/redis/types/stream/stream-id.js';
-import { seeds } from '../../depth.js';
+import { seeds } from '../../support/depth.js';
 import { MeteredStore, runOn } from './metered-store.js';
 
 const entry = (ms: number): unknown => [`${ms}-0`, ['n', String(ms)]];

@@ -4,8 +4,8 @@ import { Prng } from '../../../src/base/prng.js';
 import { NO_BYTES, PAGE_BYTES_MAX, VALUE_BYTES_MAX } from '../../../src/redis/types/tree/page.js';
 import { Tree } from '../../../src/redis/types/tree/tree.js';
 import { type TreeEntry, TreeRows } from '../../../src/redis/types/tree/tree-rows.js';
-import { seeds } from '../../depth.js';
-import { text } from '../../utf8.js';
+import { seeds } from '../../support/depth.js';
+import { text } from '../../support/utf8.js';
 import { FetchingStore } from './fetching-store.js';
 
 const bytes = (text: string): Buffer => Buffer.from(text);

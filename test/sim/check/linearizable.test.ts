@@ -7,7 +7,7 @@ import {
   type Value,
   withoutIdle,
 } from '../../../src/sim/check/register.js';
-import { runDataDriven } from '../../datadriven.js';
+import { runDataDriven } from '../../support/datadriven.js';
 
 type RegisterOperation = Operation<RegisterCall>;
 

@@ -5,7 +5,7 @@ import { hasCode } from '../../../src/base/errors.js';
 import { RaftLogStore } from '../../../src/raft/log/raft-log-store.js';
 import { runSeed } from '../../../src/sim/run.js';
 import { CLUSTER } from '../../../src/sim/scenarios/cluster.js';
-import { patch } from '../../patch.js';
+import { patch } from '../../support/patch.js';
 
 it('fails a seed in which an assertion stops a store during a disk fault', async () => {
   let failedAssertions = 0;

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { FAULT_KINDS } from '../../../src/sim/plan.js';
 import { runSeeds } from '../../../src/sim/run-seeds.js';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 
 it('atomic operations take effect exactly once through faults', async () => {
   const settings = {

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { FAULT_KINDS } from '../../../src/sim/plan.js';
 import { runSeeds } from '../../../src/sim/run-seeds.js';
 import { EMBEDDED_BACKUP } from '../../../src/sim/scenarios/backup/embedded/embedded-backup.js';
-import { IS_FULL, repetitions } from '../../depth.js';
+import { IS_FULL, repetitions } from '../../support/depth.js';
 
 it('restores backups and points in time exactly', async () => {
   const settings = {

@@ -5,7 +5,7 @@ import { FAULT_KINDS } from '../../../src/sim/plan.js';
 import { runSeeds } from '../../../src/sim/run-seeds.js';
 import { runSeed } from '../../../src/sim/run.js';
 import { CLUSTER } from '../../../src/sim/scenarios/cluster.js';
-import { IS_FULL } from '../../depth.js';
+import { IS_FULL } from '../../support/depth.js';
 import { SEEDS_TIMEOUT } from '../../scripts/simulate.js';
 import { PLANTED_BUGS } from './planted-bugs.js';
 

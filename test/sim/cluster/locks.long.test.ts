@@ -2,8 +2,8 @@ import { expect, it, onTestFinished } from 'vitest';
 import { ClusterClient } from '../../../src/client/cluster-client.js';
 import { FAULT_KINDS } from '../../../src/sim/plan.js';
 import { runSeeds } from '../../../src/sim/run-seeds.js';
-import { repetitions } from '../../depth.js';
-import { patch } from '../../patch.js';
+import { repetitions } from '../../support/depth.js';
+import { patch } from '../../support/patch.js';
 
 const SETTINGS = {
   scenario: 'locks',

@@ -4,8 +4,8 @@ import { ChangeGuard } from '../../../src/raftstore/admin/change-guard.js';
 import { runMembershipDrill } from '../../../src/sim/faults/membership-drills.js';
 import { FAULT_KINDS } from '../../../src/sim/plan.js';
 import { World } from '../../../src/sim/world/world.js';
-import { repetitions } from '../../depth.js';
-import { patch } from '../../patch.js';
+import { repetitions } from '../../support/depth.js';
+import { patch } from '../../support/patch.js';
 
 /** Any six consecutive seeds run three different drills. */
 const SEEDS = Array.from({ length: repetitions(6, 14) }, (_, i) => i + 1).filter(

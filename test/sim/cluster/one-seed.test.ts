@@ -3,7 +3,7 @@ import { expect, it } from 'vitest';
 import { FAULT_KINDS } from '../../../src/sim/plan.js';
 import { runSeed } from '../../../src/sim/run.js';
 import { CLUSTER } from '../../../src/sim/scenarios/cluster.js';
-import { IS_FULL } from '../../depth.js';
+import { IS_FULL } from '../../support/depth.js';
 
 it('a simulated cluster keeps its guarantees under all kinds of faults', async () => {
   const stormMs = IS_FULL ? 20_000 : 3000;

@@ -7,7 +7,7 @@ import {
   SILENT_LEADER,
 } from '../../../src/sim/faults/outage-drills.js';
 import { World } from '../../../src/sim/world/world.js';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 
 const SEEDS = Array.from({ length: repetitions(2, 10) }, (_, i) => i + 1);
 

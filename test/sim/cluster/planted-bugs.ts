@@ -12,7 +12,7 @@ import { Proposals } from '../../../src/raftstore/write/proposals.js';
 import { RegionReader } from '../../../src/raftstore/read/region-reader.js';
 import { Store } from '../../../src/raftstore/store.js';
 import type { FaultKind } from '../../../src/sim/plan.js';
-import { all, patch, type Undo } from '../../patch.js';
+import { all, patch, type Undo } from '../../support/patch.js';
 import { PLANTED_BUGS as CORE_BUGS } from '../../raft/sim/planted-bugs.js';
 import { countAllAsReady, giveUpAlone } from '../../raftstore/admin/merge-rules.js';
 import { RULES } from '../../raftstore/txn/transaction-rules.js';

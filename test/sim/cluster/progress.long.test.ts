@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { FAULT_KINDS } from '../../../src/sim/plan.js';
 import { runSeeds } from '../../../src/sim/run-seeds.js';
 import { seedOfPair } from '../../../src/sim/scenarios/progress/pairs.js';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 
 const SETTINGS = { scenario: 'progress', seeds: 1, faults: FAULT_KINDS, stormMs: 0 };
 

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { FAULT_KINDS } from '../../../src/sim/plan.js';
 import { runSeeds } from '../../../src/sim/run-seeds.js';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 
 it('Redis commands at the leader take effect once and in order', async () => {
   const settings = {

@@ -5,7 +5,7 @@ import { Prng } from '../../../src/base/prng.js';
 import { forEachCrash, KEEP_UNSYNCED, LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import type { MemFsOptions } from '../../../src/sim/env/mem-fs.js';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 
 const SEEDS = Array.from({ length: repetitions(10, 10) }, (_, i) => i + 1);
 

@@ -5,9 +5,9 @@ import type { Fs, FsFile } from '../../../src/base/env.js';
 import { Prng } from '../../../src/base/prng.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
 import { NodeFs } from '../../../src/env/node-fs.js';
-import { repetitions } from '../../depth.js';
+import { repetitions } from '../../support/depth.js';
 import { temporaryDirectory } from '../../env/temp-directory.js';
-import { hasLinux } from '../../requires.js';
+import { hasLinux } from '../../support/requires.js';
 
 const SEEDS = Array.from({ length: repetitions(8, 8) }, (_, i) => i + 1);
 const STEPS = 400;

@@ -3,7 +3,7 @@ import { createFileSteps } from '../../../src/base/files/replace-file.js';
 import { runBlocking } from '../../../src/base/files/sync-steps.js';
 import { LOSE_UNSYNCED } from '../../../src/sim/env/mem-crash.js';
 import { MemFs } from '../../../src/sim/env/mem-fs.js';
-import { type PlatformName, PLATFORMS } from '../../platforms.js';
+import { type PlatformName, PLATFORMS } from '../../support/platforms.js';
 
 function diskWithFiles(platform: PlatformName = 'Windows'): MemFs {
   const fs = new MemFs(PLATFORMS[platform]);

@@ -22,7 +22,7 @@ import { ClusterSurveyor } from '../../../../src/diagnose/cluster-surveyor.js';
 import { reachCluster } from '../../../../src/client/reach-cluster.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import { recoverAndMark } from '../../../../src/transfer/defined/mark-recovered.js';
-import { seeds } from '../../../depth.js';
+import { seeds } from '../../../support/depth.js';
 import { defineUsers, EMAIL, putUsers } from '../../../indexes/fixture.js';
 import { run as runRedis } from '../../../redis/keyspace/keyspace-fixture.js';
 

@@ -2,7 +2,11 @@
 import { expect, it } from 'vitest';
 import { applyRecovery } from '../../../../src/client/admin/recover/apply.js';
 import { planRecovery, type RecoveryPlan } from '../../../../src/client/admin/recover/plan.js';
-import { type SimulatedCluster, startCluster, timesOf } from '../../../simulated-cluster.js';
+import {
+  type SimulatedCluster,
+  startCluster,
+  timesOf,
+} from '../../../support/simulated-cluster.js';
 
 /** Only store 1 and PD survive. Store 4 has no replicas, and the configuration of store 1 names it. */
 async function afterLoss({ isRemoved }: { isRemoved: boolean }): Promise<SimulatedCluster> {

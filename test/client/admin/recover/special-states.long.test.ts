@@ -17,15 +17,15 @@ import { writeWhole } from '../../../../src/base/files/write-whole.js';
 import type * as Identity from '../../../../src/raftstore/region/cluster-identity.js';
 import { Store } from '../../../../src/raftstore/store.js';
 import type * as Records from '../../../../src/rpc/messages/cluster-record.js';
-import { wrapMethod } from '../../../patch.js';
+import { wrapMethod } from '../../../support/patch.js';
 import { tableOf } from '../../../cluster-backup/plain-tables.js';
 import {
   linesOfCluster,
   sampleRows,
   writeBackup,
 } from '../../../cluster-backup/restore-fixture.js';
-import { SimulatedCluster, timesOf } from '../../../simulated-cluster.js';
-import { text } from '../../../utf8.js';
+import { SimulatedCluster, timesOf } from '../../../support/simulated-cluster.js';
+import { text } from '../../../support/utf8.js';
 
 /** While this is set, a cluster starts as one of an earlier release: at version 1, and with no identity. */
 const past = vi.hoisted(() => ({ isLegacy: false }));

@@ -10,9 +10,9 @@ import { timestampRefused } from '../../../../src/raftstore/txn/prewrite.js';
 import { CHANGED, type KeyspaceView } from '../../../../src/redis/backend.js';
 import { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import { SeedHooks } from '../../../../src/sim/hooks.js';
-import { intercept } from '../../../client/intercept.js';
-import { startCluster } from '../../../simulated-cluster.js';
-import { text } from '../../../utf8.js';
+import { intercept } from '../../../client/support/intercept.js';
+import { startCluster } from '../../../support/simulated-cluster.js';
+import { text } from '../../../support/utf8.js';
 
 /** Starts a cluster that is cut at `n`, a gateway's backend, and a client that acts as its rival. */
 async function start(largeWriteRows = 1000, timeoutMs = 100_000) {

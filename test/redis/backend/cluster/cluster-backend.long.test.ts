@@ -5,7 +5,7 @@ import type { KeyspaceView, Stamp, View } from '../../../../src/redis/backend.js
 import { ALL_KEYS, CHANGED, watchName } from '../../../../src/redis/backend.js';
 import type { ClusterBackend } from '../../../../src/redis/backend/cluster/cluster-backend.js';
 import { CLUSTER_VERSION_MAX } from '../../../../src/rpc/messages/cluster-record.js';
-import { IS_FULL } from '../../../depth.js';
+import { IS_FULL } from '../../../support/depth.js';
 import { bytes } from '../embedded/backend-fixture.js';
 import { OneNodeCluster } from './cluster-fixture.js';
 

@@ -12,8 +12,8 @@ import { type PdMember, startPdMember } from '../../../../src/node/pd/member.js'
 import { Prng } from '../../../../src/base/prng.js';
 import { SeedHooks } from '../../../../src/sim/hooks.js';
 import { suiteDirectory } from '../../../env/temp-directory.js';
-import { freePort } from '../../../ports.js';
-import { regionsCutAt } from '../../../simulated-world.js';
+import { freePort } from '../../../support/ports.js';
+import { regionsCutAt } from '../../../support/simulated-world.js';
 
 export class OneNodeCluster {
   readonly #directory = suiteDirectory();

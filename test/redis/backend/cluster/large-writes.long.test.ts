@@ -9,7 +9,7 @@ import { reportMemory } from '../../../../src/redis/backend/worker/worker-slots.
 import type { GatewayConfigInput } from '../../../../src/redis/config.js';
 import type { KeyListener } from '../../../../src/redis/relay.js';
 import { inlineWorkers } from '../../../../src/sim/nodes/gateway.js';
-import { patch } from '../../../patch.js';
+import { patch } from '../../../support/patch.js';
 import { Peers } from '../../push/peers.js';
 import { OneNodeCluster } from './cluster-fixture.js';
 

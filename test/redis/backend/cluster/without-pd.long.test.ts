@@ -9,7 +9,7 @@ import type { ClusterBackend } from '../../../../src/redis/backend/cluster/clust
 import { SharedSnapshots } from '../../../../src/redis/backend/cluster/shared-snapshots.js';
 import { KEYSPACE_COMMANDS } from '../../../../src/redis/commands/keyspace.js';
 import type { KeyspaceCommand } from '../../../../src/redis/command.js';
-import { patch } from '../../../patch.js';
+import { patch } from '../../../support/patch.js';
 import { bytes } from '../embedded/backend-fixture.js';
 import { OneNodeCluster } from './cluster-fixture.js';
 

@@ -5,7 +5,7 @@ import { Prng } from '../../../../src/base/prng.js';
 import { ALL_KEYS } from '../../../../src/redis/backend.js';
 import { LargeValues } from '../../../../src/redis/backend/embedded/large-values.js';
 import type { EmbeddedBackend } from '../../../../src/redis/backend/embedded/embedded-backend.js';
-import { seeds } from '../../../depth.js';
+import { seeds } from '../../../support/depth.js';
 import { runCommand } from '../../commands/command-runner.js';
 import { bytes, serve, serveAgain } from './backend-fixture.js';
 

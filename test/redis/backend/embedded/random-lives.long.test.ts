@@ -15,7 +15,7 @@ import {
   type EmbeddedBackend,
   openEmbeddedBackend,
 } from '../../../../src/redis/backend/embedded/embedded-backend.js';
-import { seeds } from '../../../depth.js';
+import { seeds } from '../../../support/depth.js';
 import { TINY, WORKDIR } from '../../../engine/db-fixture.js';
 
 const LIVES = 4;

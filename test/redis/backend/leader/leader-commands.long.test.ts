@@ -4,7 +4,7 @@ import { SILENT_LOG } from '../../../../src/base/env.js';
 import { CallQueue } from '../../../../src/client/routing/call-queue.js';
 import { createNodeEnv } from '../../../../src/env/node-env.js';
 import { Batch } from '../../../../src/redis/backend/cluster/batch.js';
-import { patch } from '../../../patch.js';
+import { patch } from '../../../support/patch.js';
 import { checkPastExpiries } from '../../push/past-expiries.js';
 import { Peers } from '../../push/peers.js';
 import { OneNodeCluster } from '../cluster/cluster-fixture.js';

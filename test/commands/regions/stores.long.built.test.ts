@@ -1,0 +1,72 @@
+/** Tests `nokv stores` and `nokv pd operators` on a cluster of three stores with PD. */
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { beforeAll, expect, it } from 'vitest';
+import type { Topology } from '../../../src/config/topology.js';
+import { suiteDirectory } from '../../env/temp-directory.js';
+import { playgroundAt } from '../support/playground.js';
+import { nokv, type Run } from '../support/spawn.js';
+import { freePorts } from '../../support/ports.js';
+
+const base = suiteDirectory();
+const home = playgroundAt(join(base, 'home'));
+let place: readonly string[] = [];
+
+const run = (...args: string[]): Run => nokv([...args, ...place]);
+
+beforeAll(async () => {
+  const ports = await freePorts(4);
+  const file = join(base, 'topology.json');
+  const flags = ['--config', file, '--nodes', '3', '--pd', '1', '--port', String(ports[0])];
+  expect(nokv(['config', 'init', ...flags])).toMatchObject({ status: 0 });
+  const topology = JSON.parse(readFileSync(file, 'utf8')) as Topology;
+  const at = (i: number): string => `127.0.0.1:${ports[i]}`;
+  const moved = {
+    ...topology,
+    pd: { addr: at(3), work_dir: join(home, 'pd', 'data') },
+    store_work_dir_template: join(home, 'node-{id}', 'data'),
+    stores: topology.stores.map((store, i) => ({ ...store, addr: at(i) })),
+  };
+  mkdirSync(home);
+  writeFileSync(join(home, 'raft_config.json'), JSON.stringify(moved));
+  const up = nokv(['cluster', 'up', '--detach', '--home', home, '--wait', '60s']);
+  expect(up).toMatchObject({ status: 0 });
+  place = ['--cluster', at(1)];
+});
+
+interface Data {
+  readonly stores: readonly object[];
+  readonly operators: readonly object[];
+}
+const dataOf = ({ stdout }: Run): Data => (JSON.parse(stdout) as { data: Data }).data;
+
+it('lists stores and their operators', async () => {
+  const listed = run('stores');
+  expect(listed).toMatchObject({ status: 0, stderr: '' });
+  expect(listed.stdout).toMatch(/STORE +ADDRESS +HOST +STATE +REGIONS +LEADERS +SIZE +FREE/);
+  // PD learns of the region from the first heartbeat of its leader.
+  await expect
+    .poll(() => dataOf(run('stores', '--json')).stores[2], { timeout: 30_000 })
+    .toMatchObject({ id: 3, host: 'host-3', state: 'up', regions: 1 });
+  expect(run('pd', 'operators')).toMatchObject({ status: 0, stderr: '' });
+});
+
+it('drains a store, reports what blocks the drain, and cancels it', () => {
+  expect(run('stores', 'remove', '3')).toMatchObject({
+    status: 2,
+    stderr: expect.stringContaining('it has 1 replica') as string,
+  });
+  expect(run('stores', 'drain', '9')).toMatchObject({
+    status: 3,
+    stderr: expect.stringContaining('There is no store 9') as string,
+  });
+  const waited = run('stores', 'drain', '3', '--wait', '15s');
+  expect(waited.status).toBe(7);
+  expect(waited.stderr).toContain('no other store can take its replicas');
+  const { operators } = dataOf(run('pd', 'operators', '--json'));
+  expect(operators).toContainEqual(
+    expect.objectContaining({ state: 'refused', kind: 'move', region: 1, from: 3, to: null }),
+  );
+  const back = run('stores', 'drain', '3', '--undo', '--json');
+  expect(dataOf(back)).toMatchObject({ id: 3, state: 'up' });
+});

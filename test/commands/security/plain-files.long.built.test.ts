@@ -1,0 +1,140 @@
+/** The commands that name keys, and those that keep rows out of plain files or report such files. */
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { beforeAll, expect, it } from 'vitest';
+import { suiteDirectory } from '../../env/temp-directory.js';
+import { freePorts } from '../../support/ports.js';
+import { NokvProcess } from '../support/nokv-process.js';
+import { dataOf, nokv, outputOf, type Run, type Variables } from '../support/spawn.js';
+
+const base = suiteDirectory();
+const run = (line: string, variables?: Variables): Run =>
+  nokv(line.split(' '), variables, { cwd: base });
+const start = (line: string, variables: Variables = {}) =>
+  new NokvProcess(`${line} --json`.split(' '), variables, { cwd: base });
+const KEY = '--encryption-key-file data.key';
+const VARIABLE = { NOKV_ENCRYPTION_KEY_FILE: 'data.key' };
+let keyId = '';
+
+/** Starts a PD member without a key and one store, and returns the flag that names the cluster. */
+async function startCluster(name: string, storeFlags: string): Promise<string> {
+  const [pd, store] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const topology = {
+    cluster_id: name,
+    pd: { addr: pd, work_dir: join(base, `${name}-pd`) },
+    stores: [{ store_id: 1, addr: store, work_dir: join(base, name) }],
+    regions: [{ id: 1, peers: [{ store_id: 1 }] }],
+  };
+  writeFileSync(join(base, `${name}.json`), JSON.stringify(topology));
+  await Promise.all([
+    start(`pd --config ${name}.json --init`).line('"ready"'),
+    start(`serve --config ${name}.json --store 1 --init${storeFlags}`).line('"ready"'),
+  ]);
+  await expect
+    .poll(() => run(`get any --cluster ${store}`).stderr, { timeout: 60_000 })
+    .toMatch(/not found|NOT_FOUND|no such/i);
+  return `--cluster ${store}`;
+}
+
+beforeAll(() => {
+  keyId = (dataOf(run('key create --out data.key --json')) as { key_id: string }).key_id;
+  outputOf(run(`put pin 4711 --create --workdir vault ${KEY}`));
+  outputOf(run(`backup create --workdir vault --to sealed ${KEY}`));
+});
+
+it('key show and backup list name the key of a place without having it', () => {
+  outputOf(run('put k v --create --workdir open'));
+  expect(outputOf(run('key show --of vault --file data.key'))).toBe(
+    `the workdir vault needs key ${keyId}\ndata.key has key ${keyId}\n`,
+  );
+  expect(dataOf(run('key show --of sealed --json'))).toEqual({
+    place: 'sealed',
+    kind: 'target',
+    key_ids: [keyId],
+  });
+  expect(outputOf(run('key show --of open'))).toBe('the workdir open is not encrypted\n');
+  expect([run('key show').status, run('key show --of absent').status]).toEqual([2, 3]);
+  expect(run('backup list --from sealed').stderr).toContain(keyId);
+});
+
+it('LOCK names the command without its arguments', async () => {
+  const [port] = await freePorts(1);
+  await start(`redis --workdir served --addr 127.0.0.1:${port} ${KEY}`).line('"ready"');
+  const { command } = JSON.parse(readFileSync(join(base, 'served', 'LOCK'), 'utf8')) as {
+    command: string;
+  };
+  expect(command).toMatch(/run\.js redis$/);
+});
+
+it('sst build sorts while the variable of a key is set', () => {
+  writeFileSync(join(base, 'rows.jsonl'), '{"key":"b","value":"1"}\n{"key":"a","value":"2"}\n');
+  expect(run('sst build rows.jsonl --out tables --sort', VARIABLE).status).toBe(0);
+});
+
+it('a restore into plain stores refuses a data key, and otherwise warns', async () => {
+  const cluster = await startCluster('plain', '');
+  const refused = run(`backup restore --from sealed ${cluster} ${KEY}`);
+  expect([refused.status, refused.stderr]).toEqual([
+    2,
+    expect.stringContaining('store 1 has no key'),
+  ]);
+  const warned = run(`backup restore --from sealed ${cluster} --backup-key-file data.key`);
+  expect([warned.status, warned.stderr]).toEqual([
+    0,
+    expect.stringContaining('warning: the backup is encrypted'),
+  ]);
+
+  writeFileSync(join(base, 'old.aof'), '*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n');
+  outputOf(run(`redis import old.aof ${cluster}`, VARIABLE));
+});
+
+it('an encrypted cluster names the key of its backups, and its doctor the plain files', async () => {
+  const cluster = await startCluster('keyed', ` ${KEY}`);
+  const inherited = run(`backup create ${cluster} --to by-node`, VARIABLE);
+  expect([inherited.status, inherited.stderr]).toEqual([
+    0,
+    expect.stringContaining(`needs key ${keyId}`),
+  ]);
+  expect(
+    run(`backup create ${cluster} --to by-node --backup-key-file data.key`).stderr,
+  ).not.toContain('needs key');
+
+  const folder = join(base, 'keyed', 'set-aside-1');
+  mkdirSync(folder);
+  writeFileSync(join(folder, '00001.sst'), 'rows');
+  const doctor = (): string => run(`doctor ${cluster} --json`).stdout;
+  expect(doctor()).toMatch(/^(?=[^]*plain-set-aside[^}]*set-aside-1)(?=[^]*plain-control-plane)/);
+  rmSync(folder, { recursive: true });
+  expect(doctor()).not.toContain('plain-set-aside');
+
+  expect(outputOf(run(`cluster encryption ${cluster}`))).toBe(
+    'backups and new stores need a key\n',
+  );
+  expect(dataOf(run(`cluster encryption lift ${cluster} --json`))).toEqual({ rule: 'lifted' });
+  outputOf(run(`backup create ${cluster} --to lifted`));
+});
+
+it('a restore into plain stores also warns about the encrypted backup of a plain database', async () => {
+  const cluster = await startCluster('second', '');
+  outputOf(run('put k v --create --workdir shop'));
+  outputOf(run('backup create --workdir shop --to of-shop --backup-key-file data.key'));
+  const warned = run(`backup restore --from of-shop ${cluster} --backup-key-file data.key`);
+  expect([warned.status, warned.stderr]).toEqual([
+    0,
+    expect.stringContaining('warning: the backup is encrypted'),
+  ]);
+});
+
+it('key show reports a missing place without advice about backups', () => {
+  const { stderr } = run('key show --of absent');
+  expect(stderr).toContain('Cannot show the key of');
+  expect(stderr).not.toContain('backup create');
+});
+
+it('verify mentions plain backups only if the encrypted target has some', () => {
+  outputOf(run(`backup create --workdir vault --to unmarked ${KEY}`));
+  rmSync(join(base, 'unmarked', 'NOKV-BACKUPS'));
+  const { status, stderr } = run('backup verify --from unmarked --backup-key-file data.key');
+  expect([status, stderr]).toEqual([6, expect.stringContaining('The backups are usable')]);
+  expect(stderr).not.toContain('plain');
+});
